@@ -5,7 +5,8 @@ use crate::cli::Arguments;
 use crate::configuration::Configuration;
 use crate::grading::given_grades::{ClassRules, GivenGrades};
 use crate::grading::grades::{Grade, GradingScheme, Status};
-use crate::grading::premises::Premises;
+use crate::grading::inquiry::Inquiry;
+use crate::grading::question::format_questions;
 use crate::grading::review::Reviewer;
 use crate::grading::shutdown::Shutdown;
 use crate::grading::similarity::describe_resemblance;
@@ -14,20 +15,17 @@ use crate::grading::workers::Grader;
 use crate::import::autolab_export::{AutolabGradeExport, remove_submissions_created_by_import};
 use crate::import::grade_book::GradeBook;
 use crate::import::matching::Class;
-use crate::import::mentions::Mentions;
 use crate::import::roster::Roster;
 use crate::intake::{CollectedUploads, IntakeOptions};
 use crate::ledger::attempt::Decision;
 use crate::ledger::attempt_rule::{AttemptRule, TestPoints, TestSummary};
 use crate::ledger::corrections::{ClassData, CorrectionSemantics, Corrections};
-use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
+use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable, NewLine};
 use crate::ledger::journal::Journal;
-use crate::ledger::question::Question;
 use crate::ledger::records::{ChoiceOptions, Ledger};
 use crate::ledger::view::{self, abbreviate_names};
-use crate::model::lms::RosterColumn;
 use crate::model::stable_hash::derive_first_seed;
-use crate::model::submission::{LazyContents, relative_path};
+use crate::model::submission::LazyContents;
 use crate::results::autolab_import::AutolabImport;
 use crate::results::console::{Console, format_changes};
 use crate::results::folder::{
@@ -37,7 +35,6 @@ use crate::results::grade_history::GradeHistory;
 use crate::results::kept_uploads;
 use crate::results::legacy_folder::LegacyLedger;
 use crate::results::output::OutputWriter;
-use crate::results::report::format_doubts;
 use crate::rounds::TestRounds;
 use crate::tables::writer::{spreadsheet_table, to_aligned_text, to_csv};
 use anyhow::{Result, bail, ensure};
@@ -56,7 +53,6 @@ struct ClassRun<'a> {
     corrections: CorrectionsTable,
     grade_book: Option<&'a GradeBook<'a>>,
     scheme: &'a GradingScheme,
-    mentions: Mentions,
 }
 
 /// Runs `grade folder`. `grader` is the program that grades one submission.
@@ -116,14 +112,13 @@ pub fn run(
         policy: &policy,
     };
     shutdown.check()?;
-    let mut run = ClassRun {
+    let run = ClassRun {
         arguments,
         configuration: &configuration,
         data: &data,
         corrections: update_corrections(arguments, results.as_ref(), &data, &mut journal)?,
         grade_book: grade_book.as_ref(),
         scheme: &scheme,
-        mentions: Mentions::new(&found, folder),
     };
     let stored = results.as_ref().zip(configuration.first_seed());
     let stored = stored.map(|(results, seed)| run.open_stored_results(results, seed));
@@ -135,7 +130,6 @@ pub fn run(
         results.save_journal(&journal)?;
         kept_uploads::save(results, data.submissions, data.contents, lab)?;
         run.write_ledger(results, &ledger)?;
-        run.update_premises(results, &ledger, &journal)?;
     }
     if arguments.list {
         let describe_scale = |book| scheme.describe_scale_mismatch(book);
@@ -144,20 +138,14 @@ pub fn run(
         }
         let table = view::format_table(&ledger, &policy);
         console.print(&format!("\n{}", to_aligned_text(&table)))?;
+        console.print(&view::format_doubts(&ledger))?;
     }
-    console.print(&view::format_questions(&ledger))?;
     let Some(results) = results.as_ref().filter(|_| !arguments.list) else {
         let edits = results.iter().flat_map(ResultsFolder::list_discarded_edits);
         return console.print(&view::format_notices(&ledger, edits.collect()));
     };
 
     let solutions = read_solutions(&ledger, lab);
-    for attempt in ledger.records.iter().filter_map(|one| one.graded_attempt()) {
-        if let Some(solution) = attempt.solution(lab) {
-            let file = relative_path(attempt.submission.main_path(), folder);
-            run.mentions.add_header_comments(&file, solution);
-        }
-    }
     check_most_are_for_lab(&ledger, lab)?;
     let regraded = find_students_to_regrade(&arguments.again, &class, &ledger)?;
     let history = results.read_history();
@@ -204,12 +192,23 @@ impl ClassRun<'_> {
         setup.open_stored_results(results, options, first_seed, self.arguments.retest)
     }
 
-    /// Builds the ledger from the uploads, the instructor's corrections and the `stored` results.
+    fn build_ledger(
+        &self,
+        stored: Option<&StoredTestResults>,
+        journal: &mut Journal,
+    ) -> Result<Ledger> {
+        let students = Vec::from_iter(0..self.data.class.members.len());
+        self.build_ledger_for(&students, &self.corrections, stored, journal)
+    }
+
+    /// Builds the ledger of some `students` from the uploads, the `table` and the `stored` results.
     ///
     /// Earlier releases interpreted some corrections differently. If that difference changes which
     /// of a student's uploads is graded, the ledger asks the instructor to choose.
-    fn build_ledger(
+    fn build_ledger_for(
         &self,
+        students: &[usize],
+        table: &CorrectionsTable,
         stored: Option<&StoredTestResults>,
         journal: &mut Journal,
     ) -> Result<Ledger> {
@@ -224,13 +223,13 @@ impl ClassRun<'_> {
             },
             earlier_choices: &[],
         };
-        let earlier_choices = self.find_earlier_choices(options, journal)?;
+        let earlier_choices = self.find_earlier_choices(students, table, options, journal)?;
         options.earlier_choices = &earlier_choices;
-        let table = &self.corrections;
         let has_legacy_lines = journal.lines.values().any(|line| line.is_legacy);
         let mut build = |semantics| -> Result<Ledger> {
             let corrections = Corrections::resolve(table, self.data, journal, semantics)?;
             Ok(Ledger::build(
+                students,
                 self.data,
                 &corrections,
                 self.grade_book,
@@ -242,12 +241,6 @@ impl ClassRun<'_> {
         if has_legacy_lines {
             ledger.ask_if_legacy_choice_differs(&build(CorrectionSemantics::Legacy)?);
         }
-        let asks_what_counts =
-            |(_, question): &(&str, &Question)| question.column == Some("counts");
-        if table.column("counts").is_none() && ledger.questions().iter().any(asks_what_counts) {
-            let notice = format!("{CORRECTIONS_FILE}: add the column \"counts\" to its header.");
-            ledger.notices.push(notice);
-        }
         Ok(ledger)
     }
 
@@ -255,6 +248,8 @@ impl ClassRun<'_> {
     /// that lets a later upload lower a grade needs them.
     fn find_earlier_choices(
         &self,
+        students: &[usize],
+        table: &CorrectionsTable,
         options: ChoiceOptions<'_>,
         journal: &mut Journal,
     ) -> Result<Vec<usize>> {
@@ -264,14 +259,21 @@ impl ClassRun<'_> {
             return Ok(Vec::new());
         }
         let semantics = CorrectionSemantics::Current;
-        let corrections = Corrections::resolve(&self.corrections, self.data, journal, semantics)?;
+        let corrections = Corrections::resolve(table, self.data, journal, semantics)?;
         let mut uploads = Vec::new();
         for limits in all_limits {
             let data = ClassData {
                 policy: &self.data.policy.with_time_limits(limits),
                 ..*self.data
             };
-            let ledger = Ledger::build(&data, &corrections, self.grade_book, options, journal);
+            let ledger = Ledger::build(
+                students,
+                &data,
+                &corrections,
+                self.grade_book,
+                options,
+                journal,
+            );
             for record in &ledger.records {
                 let graded = record.graded_attempt();
                 if graded.is_some_and(|attempt| attempt.decision == Decision::Counts) {
@@ -286,28 +288,6 @@ impl ClassRun<'_> {
     fn write_ledger(&self, results: &ResultsFolder, ledger: &Ledger) -> Result<()> {
         let table = view::format_table(ledger, self.data.policy);
         results.write_output(LEDGER_FILE, to_csv(&spreadsheet_table(&table))?)
-    }
-
-    /// Records the facts that each new correction was written for, and those that this run shows.
-    fn update_premises(
-        &self,
-        results: &ResultsFolder,
-        ledger: &Ledger,
-        journal: &Journal,
-    ) -> Result<()> {
-        let given = self.read_given_grades(results, journal)?;
-        let mut premises = results.read_premises()?;
-        if let Some(roster) = self.data.class.roster {
-            premises = journal.update_names(premises, roster);
-            ensure!(
-                roster.layout.position(RosterColumn::Group).is_some()
-                    || !premises.values().any(Premises::was_graded_in_group),
-                "The roster no longer has its Group column. Add it again. If nobody works in a \
-                 group, leave it empty."
-            );
-        }
-        Premises::update_all(&mut premises, ledger, &given, journal.run);
-        results.save_premises(&premises)
     }
 
     fn read_given_grades(
@@ -352,7 +332,6 @@ impl ClassRun<'_> {
         let mut resemblances: HashMap<Solution, Option<String>> = HashMap::new();
         let mut is_first_round = true;
         let mut given = self.read_given_grades(results, journal)?;
-        let mut premises = results.read_premises()?;
         journal
             .graded_time_limits
             .insert(self.data.policy.time_limits());
@@ -360,7 +339,26 @@ impl ClassRun<'_> {
         results.save_given_grades(&given)?;
         results.remove(MOODLE_FEEDBACK_FILE)?;
         loop {
-            let ledger = self.build_ledger(Some(stored), journal)?;
+            let mut ledger = self.build_ledger(Some(stored), journal)?;
+            let reviewer = Reviewer {
+                stored,
+                given: &given,
+            };
+            let rebuild = |students: &[usize], lines: &[NewLine]| {
+                let table = self.corrections.with_trial_lines(lines);
+                let mut journal = journal.clone();
+                journal.record_correction_lines(table.keys(), journal.run + 1, false);
+                Ok(self
+                    .build_ledger_for(students, &table, Some(stored), &mut journal)?
+                    .records)
+            };
+            let inquiry = Inquiry {
+                data: self.data,
+                reviewer,
+                rebuild: &rebuild,
+                find_results: &|record| rounds.find_results(record),
+            };
+            let questions = inquiry.ask(&mut ledger)?;
             self.write_ledger(results, &ledger)?;
             let solutions = read_solutions(&ledger, self.lab());
             let find_resemblance = |solution: &Option<Solution>| {
@@ -375,13 +373,8 @@ impl ClassRun<'_> {
                 ledger: &ledger,
                 grade_book: self.grade_book,
                 autolab: AutolabImport::new(self.data, autolab_export, options)?,
-                reviewer: Reviewer {
-                    policy: self.data.policy,
-                    stored,
-                    given: &given,
-                    premises: &premises,
-                    mentions: &self.mentions,
-                },
+                reviewer,
+                question_lines: format_questions(&questions, &self.corrections)?,
                 scheme: self.scheme,
                 policy: self.data.policy,
                 assignment: assignment_title(options),
@@ -413,21 +406,12 @@ impl ClassRun<'_> {
                 journal.imported_without_submission.extend(names);
                 results.save_journal(journal)?;
             }
-            let to_score = |(student, grade)| output.score_to_import(student, grade);
-            let scores = Vec::from_iter(grades.iter().enumerate().map(to_score));
-            let outcome = print_final_report(self, &output, stored, history, console);
+            let outcome =
+                print_final_report(self, &output, questions.len(), stored, history, console);
             if self.arguments.share.is_none() {
-                for (student, grade) in grades.iter().enumerate() {
-                    let record = &ledger.records[student];
-                    let own = premises.get_mut(&record.name);
-                    if let Some((own, findings)) = own.zip(grade.findings.as_ref()) {
-                        own.record_review(record, findings, grade.doubt.is_none());
-                        if grade.doubt.is_none() {
-                            given.add(student, record, grade, scores[student]);
-                        }
-                    }
+                for (record, grade) in ledger.records.iter().zip(&grades) {
+                    given.add(record, grade);
                 }
-                results.save_premises(&premises)?;
                 results.save_given_grades(&given)?;
             }
             return outcome;
@@ -578,15 +562,12 @@ fn complete_grader_args(
 fn print_final_report(
     run: &ClassRun<'_>,
     output: &OutputWriter<'_>,
+    question_count: usize,
     stored: &StoredTestResults,
     history: Option<&GradeHistory>,
     console: &mut Console<'_>,
 ) -> Result<()> {
-    let ClassRun {
-        arguments,
-        corrections,
-        ..
-    } = run;
+    let arguments = run.arguments;
     let results = &output.results.path;
     let grades = output.grades();
     console.print(&format!("\n{}\n", output.write_tables()?.to_text()))?;
@@ -603,10 +584,13 @@ fn print_final_report(
     if arguments.share.is_none() {
         if let Some(file) = output.build_import_file(&grades)? {
             let count = file.students.len();
-            lines.push(match file.write(output.results)? {
-                Some(path) => format!("To import: {} (students: {count})", path.display()),
-                None => "Nothing new to import.".to_string(),
-            });
+            match file.write(output.results)? {
+                Some(path) => lines.extend([
+                    format!("To import: {} (students: {count})", path.display()),
+                    "  To check the import, download the roster again and repeat this run.".into(),
+                ]),
+                None => lines.push("Nothing new to import.".to_string()),
+            }
         }
         lines.extend(output.write_moodle_feedback()?);
         lines.extend(output.describe_outdated_results(&stored.version));
@@ -619,16 +603,19 @@ fn print_final_report(
     if arguments.share.is_none() {
         GradeHistory::save(results, &grades)?;
     }
-    console.print(&view::format_questions(output.ledger))?;
-    console.print_lines(&format_doubts(&grades, output.ledger))?;
-    let doubt_count = grades.iter().filter(|grade| grade.is_questioned()).count();
-    let mut notices = output.results.list_discarded_edits();
-    if doubt_count > 0 && corrections.column("confirmed").is_none() {
-        notices.push(format!(
-            "{CORRECTIONS_FILE}: add the column \"confirmed\" to its header."
-        ));
+    let edits = output.results.list_discarded_edits();
+    console.print(&view::format_notices(output.ledger, edits))?;
+    if question_count > 0 {
+        let path = results.join(CORRECTIONS_FILE);
+        let heading = format!(
+            "Questions. Add one answer to each at the end of {}, and run again.",
+            path.display()
+        );
+        let explanation =
+            "A later line overrides earlier ones. Its points are those before scaling.";
+        console.print_lines(&[String::new(), heading, explanation.to_string()])?;
+        console.print_lines(&output.question_lines)?;
     }
-    console.print(&view::format_notices(output.ledger, notices))?;
 
     let has_failed = |grade: &&Grade| grade.status == Status::GraderFailed;
     let failure_count = grades.iter().filter(has_failed).count();
@@ -636,7 +623,6 @@ fn print_final_report(
         failure_count == 0,
         "The grader failed on {failure_count} of the submissions. Fix the cause, and run it again."
     );
-    let question_count = output.ledger.questions().len() + doubt_count;
     ensure!(
         question_count == 0,
         "The grades are incomplete. Corrections needed in {}: {question_count}",

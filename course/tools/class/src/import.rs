@@ -10,7 +10,6 @@ pub mod export_metadata;
 pub mod grade_book;
 pub mod ilias;
 pub mod matching;
-pub mod mentions;
 pub mod moodle;
 pub mod roster;
 pub mod versions;

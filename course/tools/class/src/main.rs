@@ -21,6 +21,8 @@
 //!   student on the roster.
 //! - An upload *counts* if the student's grade is based on it.
 //! - A *line* is a line of `corrections.csv`.
+//! - A *doubt* is a fact with several *readings*. It becomes a *question* if they give different
+//!   grades. A *note* withholds nothing.
 //! - A *run* is one invocation of `grade folder`. A results folder numbers its runs from 1.
 #![forbid(unsafe_code)]
 

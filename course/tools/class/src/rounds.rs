@@ -4,7 +4,7 @@
 //! results call for an earlier attempt, or if the hidden tests have yet to run.
 
 use crate::cli::Arguments;
-use crate::grading::grades::Grade;
+use crate::grading::grades::{Grade, Status};
 use crate::grading::test_results::{Stage, TestResults};
 use crate::grading::test_runs::StoredTestResults;
 use crate::grading::workers::{Grader, GradingJob, JobInput};
@@ -105,8 +105,12 @@ impl<'a> TestRounds<'a> {
                     }
                     output.test_results[student] = results.clone();
                     output.write_feedback(student)?;
-                    if results.is_some() && !record.is_comparing_attempts() {
-                        lines.push(describe_result(&output.grade(student)));
+                    let grade = output.grade(student);
+                    if results.is_some()
+                        && !record.is_comparing_attempts()
+                        && grade.status != Status::Pending
+                    {
+                        lines.push(describe_result(&grade));
                     } else {
                         lines.push(format!("{}: tested {}", record.name, attempt.file));
                         self.unannounced.insert(student);

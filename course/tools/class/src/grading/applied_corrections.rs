@@ -26,25 +26,6 @@ pub enum Column {
     Confirmed,
 }
 
-impl Column {
-    /// Returns whether the column is meant to change which upload is graded.
-    pub fn selects_upload(self) -> bool {
-        matches!(self, Column::Owner | Column::Counts)
-    }
-
-    pub fn name(self) -> &'static str {
-        match self {
-            Column::Owner => "owner",
-            Column::Counts => "counts",
-            Column::DaysLate => "days late",
-            Column::Extension => "extension",
-            Column::Excused => "excused",
-            Column::Adjustment => "adjustment",
-            Column::Confirmed => "confirmed",
-        }
-    }
-}
-
 impl Correction {
     /// Lists the corrections that apply to a student.
     pub fn list(record: &StudentRecord) -> BTreeSet<Correction> {

@@ -11,7 +11,6 @@ use crate::model::submission::ExportedScore;
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
 use grade::{GradingResult, Options, Reason};
-use serde::{Deserialize, Serialize};
 
 /// The name that stands in for a test's name in a list of failures, if the submission failed to
 /// build.
@@ -139,7 +138,12 @@ impl GradingScheme {
         (points * self.scale * 100.0).round() / 100.0
     }
 
-    fn to_grade(&self, points: f64) -> f64 {
+    /// Converts a grade on the grade book's scale to points.
+    pub fn to_points(&self, grade: f64) -> f64 {
+        round(grade / self.scale)
+    }
+
+    pub fn to_grade(&self, points: f64) -> f64 {
         let grade = self.scale(points);
         self.max_accepted_grade
             .map_or(grade, |max_accepted_grade| grade.min(max_accepted_grade))
@@ -176,28 +180,10 @@ pub struct Grade {
     pub reason: String,
     /// The steps by which the grade was calculated, one per line of the student's feedback.
     pub calculation_steps: Vec<String>,
-    pub doubt: Option<Doubt>,
-    /// `None` if there was nothing to review yet.
-    pub findings: Option<Findings>,
-}
-
-/// What the review of a grade showed. A student without a grade has zero points here.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Findings {
-    pub points: f64,
-    /// The points after the late penalty, but before any adjustment.
-    pub unadjusted_points: f64,
-    /// The evidence against the grade, including any that the instructor has overruled.
-    pub evidence: Vec<String>,
-}
-
-/// Evidence that a grade may be wrong.
-#[derive(Clone, Debug)]
-pub struct Doubt {
-    /// A phrase such as "5 points, but an earlier run gave 10".
-    pub text: String,
-    /// Whether the instructor has to resolve it before the grade is imported.
-    pub is_question: bool,
+    /// If a grade in the course system stands, the points that the student would get without it.
+    pub overridden_points: Option<f64>,
+    /// What the instructor may want to know, although it withholds nothing.
+    pub notes: Vec<String>,
 }
 
 impl Grade {
@@ -220,10 +206,12 @@ impl Grade {
         grade.status = if record.excused_by.is_some() {
             notes.push("excused".to_string());
             Status::Excused
-        } else if let Some(question) = &record.question {
-            notes.push(format!("needs a correction: {}", question.problem));
+        } else if let Some(doubt) = &record.doubt
+            && !record.is_comparing_attempts()
+        {
+            notes.push(format!("needs a correction: {}", doubt.fact));
             Status::NeedsCorrection
-        } else if !record.has_submission() {
+        } else if !record.has_submission() && !record.is_comparing_attempts() {
             notes.push("nothing was submitted".to_string());
             match record.corrections.adjustment {
                 Some(_) => Status::Graded,
@@ -251,24 +239,24 @@ impl Grade {
         grade
     }
 
-    /// Takes the grade back until the instructor has resolved the `doubt`.
-    pub fn withhold(&mut self, doubt: String) {
-        self.status = Status::NeedsCorrection;
+    /// Takes the grade back, because it is not final.
+    pub fn withhold(&mut self) {
+        self.status = Status::Pending;
         self.points = None;
         self.scaled_grade = None;
         self.calculation_steps.clear();
-        let mut notes = vec![format!("needs a correction: {doubt}")];
-        notes.extend(self.summarize_failures());
-        self.reason = notes.join("; ");
-        self.doubt = Some(Doubt {
-            text: doubt,
-            is_question: true,
-        });
+        self.reason = "not graded yet".to_string();
     }
 
-    /// Returns whether a doubt keeps the grade from being imported.
-    pub fn is_questioned(&self) -> bool {
-        self.doubt.as_ref().is_some_and(|doubt| doubt.is_question)
+    /// Replaces the computed points with those that the course system has.
+    pub fn override_points(&mut self, points: f64, scheme: &GradingScheme) {
+        self.overridden_points = self.points.replace(points);
+        self.scaled_grade = Some(scheme.scale(points));
+        self.calculation_steps
+            .push("The grade in the course system counts instead".to_string());
+        let mut reasons = vec!["the grade in the course system stands".to_string()];
+        reasons.extend(self.summarize_failures());
+        self.reason = reasons.join("; ");
     }
 
     /// Applies the late penalty, any manual adjustment and the scaling to the test points. It
@@ -306,9 +294,17 @@ impl Grade {
             self.calculation_steps
                 .push("No submission: 0 points".to_string());
         }
-        if let Some(adjustment) = &record.corrections.adjustment {
-            points = round((points + adjustment.value).max(0.0));
-            let note = format!("adjusted by {:+}", adjustment.value);
+        let tweak = round(record.tweak());
+        if tweak != 0.0 {
+            points = round((points + tweak).max(0.0));
+            let note = format!("Autolab adds {tweak:+}");
+            self.calculation_steps
+                .push(format!("{note}: {points} points"));
+            notes.push(note);
+        }
+        if let Some(adjustment) = record.adjustment() {
+            points = round((points + adjustment).max(0.0));
+            let note = format!("adjusted by {adjustment:+}");
             self.calculation_steps
                 .push(format!("Manually {note}: {points} points"));
             notes.push(note);
@@ -335,11 +331,6 @@ impl Grade {
         let tests = self.test_results.as_ref()?.tests.iter();
         let scores = tests.filter_map(|test| Some((test.name.as_str(), test.score?)));
         Some(scores.collect())
-    }
-
-    pub fn test_names(&self, has_passed: bool) -> impl Iterator<Item = &String> {
-        let tests = self.test_results.iter().flat_map(|results| &results.tests);
-        tests.filter_map(move |test| (test.has_passed == has_passed).then_some(&test.name))
     }
 
     /// Returns the failed build or the failed tests.
@@ -408,7 +399,7 @@ fn describe_graded_submission(record: &StudentRecord, policy: &LatePolicy) -> Op
     let is_listed = |attempt: &&Attempt| attempt.submission.identity.fingerprint.is_some();
     let count = record.attempts.iter().filter(is_listed).count();
     let has = |decision| record.attempts.iter().any(|a| a.decision == decision);
-    if count < 2 {
+    if count < 2 || record.harmless_doubt.is_some() {
         None
     } else if has(Decision::OtherAccountAssigned)
         || has(Decision::Discarded)

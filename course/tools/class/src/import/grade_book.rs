@@ -37,6 +37,9 @@ static TITLE_SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
 /// grades, apart from those with identifiers.
 const CANVAS_STUDENT_HEADERS: [&str; 3] = ["integrationid", "rootaccount", "section"];
 
+/// How much a score in a course system may differ from the one that it was rounded from.
+const EXPORT_ROUNDING_ERROR: f64 = 0.051;
+
 /// The existing contents of a student's cell in the grade book.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ExistingGrade {
@@ -141,12 +144,11 @@ impl<'a> GradeBook<'a> {
         self.column.is_some_and(|c| max_grade_column == Some(c + 1))
     }
 
-    /// Returns a phrase if the course system would not replace a student's cell with `grade`.
-    pub fn find_obstacle(&self, student: usize, grade: f64) -> Option<String> {
+    /// Returns whether Moodle refuses to change the student's grade.
+    pub fn is_locked(&self, student: usize) -> bool {
         let row = &self.roster.table.rows[self.roster.students[student].row];
-        let is_skipped = moodle::is_grade_locked(row, self.roster.layout.moodle_max_grade_column?)
-            && self.existing_grade(student) != ExistingGrade::Number(grade);
-        is_skipped.then(|| "Moodle's import skips a grade that is locked or overridden".into())
+        let column = self.roster.layout.moodle_max_grade_column;
+        column.is_some_and(|column| moodle::is_grade_locked(row, column))
     }
 
     /// Returns the existing contents of a student's cell.
@@ -199,7 +201,7 @@ impl<'a> GradeBook<'a> {
         })
     }
 
-    pub fn cell_text(&self, student: usize) -> &str {
+    fn cell_text(&self, student: usize) -> &str {
         let row = &self.roster.table.rows[self.roster.students[student].row];
         self.column.map_or("", |column| cell(row, column))
     }
@@ -352,4 +354,9 @@ fn normalize_mark(text: &str) -> String {
 fn header(roster: &Roster) -> &[String] {
     let index = roster.layout.header_row;
     index.map_or(&[], |index| &roster.table.rows[index])
+}
+
+/// Returns whether two scores differ by no more than a course system's rounding.
+pub fn is_same_score(a: f64, b: f64) -> bool {
+    (a - b).abs() < EXPORT_ROUNDING_ERROR
 }

@@ -98,6 +98,27 @@ impl<'a> Class<'a> {
         claims
     }
 
+    /// Returns the students who could have made an `upload` that matches nobody. Another email
+    /// address, ID or login rules a student out, unless the names are the same.
+    pub fn find_possible_authors(&self, upload: &Submission, all: &[Submission]) -> Vec<usize> {
+        let Some(roster) = self.roster else {
+            return Vec::new();
+        };
+        let mut students = Vec::from_iter(0..self.members.len());
+        let matcher = RosterMatcher::new(roster, upload.system, all);
+        for author in &upload.authors {
+            let namesakes = matcher.look_up(author, Kind::Name).unwrap_or_default();
+            let mut kinds = vec![Kind::Email, Kind::Id, Kind::Login];
+            kinds.retain(|kind| *kind == Kind::Email || matcher.trusted_kinds.contains(kind));
+            kinds.retain(|&kind| author.get(kind).is_some());
+            students.retain(|&student| {
+                let is_unknown = |&kind: &Kind| roster.students[student].identifier(kind).is_none();
+                namesakes.contains(&student) || kinds.iter().all(is_unknown)
+            });
+        }
+        students
+    }
+
     fn claim_by_account(&self, submission: &Submission) -> Vec<AuthorClaim> {
         let students = self.find(&to_file_name(&submission.account));
         let to_claim = |student| AuthorClaim {
@@ -258,6 +279,7 @@ impl<'a> RosterMatcher<'a> {
                     if *self.system == lms::CANVAS {
                         claim.account = name.unwrap_or_default().to_string();
                     }
+                    claim.is_certain = group.len() == 1 || !submission.is_from_default_group();
                     group
                 }
             };

@@ -12,7 +12,10 @@ use anyhow::{Context, Result, ensure};
 use std::collections::{HashMap, HashSet};
 use std::fs;
 use std::path::Path;
-use std::time::SystemTime;
+
+/// What is left of HTML entities in the name of a group's folder. Moodle escapes the name and then
+/// drops each ampersand, so `Logs & Terms` becomes `Logs amp; Terms`.
+const ENTITY_REMAINS: [&str; 5] = ["amp;", "lt;", "gt;", "quot;", "#039;"];
 
 /// A student on the roster.
 #[derive(Debug)]
@@ -35,7 +38,7 @@ impl Student {
         self.identifier(Kind::Email)
     }
 
-    fn identifier(&self, kind: Kind) -> Option<&str> {
+    pub fn identifier(&self, kind: Kind) -> Option<&str> {
         let identifier = self.identifiers.iter().find(|one| one.kind == kind)?;
         Some(&identifier.text)
     }
@@ -56,17 +59,12 @@ pub struct Roster {
     pub students: Vec<Student>,
     pub table: Table,
     pub layout: RosterLayout,
-    /// When the file was last written, which shows whether it was downloaded again.
-    pub modified: Option<SystemTime>,
 }
 
 impl Roster {
     pub fn read(path: &Path) -> Result<Roster> {
         let read = || Roster::parse(&fs::read(path)?);
-        let mut roster = read()
-            .with_context(|| format!("cannot read the roster (--roster) {}", path.display()))?;
-        roster.modified = fs::metadata(path).and_then(|file| file.modified()).ok();
-        Ok(roster)
+        read().with_context(|| format!("cannot read the roster (--roster) {}", path.display()))
     }
 
     pub fn parse(bytes: &[u8]) -> Result<Roster> {
@@ -112,7 +110,6 @@ impl Roster {
             students,
             table,
             layout,
-            modified: None,
         })
     }
 
@@ -146,7 +143,7 @@ impl Roster {
 
     /// Finds the members of the group with this name.
     pub fn find_group(&self, name: &str) -> Vec<usize> {
-        let name = normalize_name(name);
+        let name = normalize_group_name(name);
         self.filter(|student| !name.is_empty() && student.group == name)
     }
 
@@ -173,6 +170,14 @@ impl Roster {
 /// Returns whether this is the row in which Canvas lists each assignment's maximum.
 pub fn is_points_possible_row(row: &[String]) -> bool {
     cell(row, 0) == "Points Possible"
+}
+
+fn normalize_group_name(name: &str) -> String {
+    let mut name = name.to_string();
+    for remains in ENTITY_REMAINS {
+        name = name.replace(remains, "");
+    }
+    normalize_name(&name)
 }
 
 fn parse_student(row: &[String], index: usize, layout: &RosterLayout) -> Option<Student> {
@@ -232,7 +237,7 @@ fn parse_student(row: &[String], index: usize, layout: &RosterLayout) -> Option<
         identifiers,
         name_spellings,
         group: get(RosterColumn::Group)
-            .map(normalize_name)
+            .map(normalize_group_name)
             .unwrap_or_default(),
         row: index,
         moodle_status: status_column

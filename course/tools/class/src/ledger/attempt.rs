@@ -2,13 +2,14 @@
 
 use crate::import::matching::AuthorClaim;
 use crate::ledger::corrections::{Corrected, UploadVerdict};
-use crate::model::lateness::LatenessFinding;
+use crate::model::lateness::{Lateness, LatenessFinding};
 use crate::model::lms;
 use crate::model::submission::{Contents, LazyContents, Submission};
 use grade::lab::Lab;
 use handin::Solution;
 
 /// An upload that a given student made, or may have made. Each attempt is one row of the ledger.
+#[derive(Clone)]
 pub struct Attempt {
     /// The upload's index among all uploads of the class. If a group made the upload, its members'
     /// attempts have the same index.
@@ -19,31 +20,27 @@ pub struct Attempt {
     pub file: String,
     /// The evidence that this student made the upload.
     pub claim: AuthorClaim,
-    /// The names of all students who may have made the upload, joined by "or". They are shown to
-    /// the instructor if the author is uncertain.
-    pub possible_author_names: String,
+    /// The names of all students who may have made the upload.
+    pub possible_author_names: Vec<String>,
     /// The line of `corrections.csv` that assigns this upload to the student, either directly or by
     /// assigning the account that uploaded it.
     pub assigned_on_line: Option<usize>,
     /// The instructor's latest decision on whether this upload is the one to grade.
     pub verdict: Option<UploadVerdict>,
-    /// The line of `corrections.csv` that says whether to grade an earlier upload with the same
-    /// file name. That line predates this upload, so it may not be meant for it.
-    pub outdated_verdict_line: Option<usize>,
     /// The number of days late, if the instructor set it in `corrections.csv`.
     pub corrected_days_late: Option<Corrected<u32>>,
     /// How late the upload is, after subtracting any extension.
     pub late_finding: LatenessFinding,
-    /// Whether an extension was subtracted.
-    pub is_extended: bool,
-    /// Whether the instructor has to restate the student's extension as a number of days. That is
-    /// necessary if the extension is a date, but the upload's lateness is known only in days.
-    pub needs_extension_in_days: bool,
+    /// The most days late that the upload can be before any extension, if the exports show a limit.
+    pub max_days_late: Option<u32>,
+    /// The length of the extension in `corrections.csv`, rounded up.
+    pub extension_days: u32,
+    /// How many days less late the course system counts the upload than `--due` does.
+    pub granted_days: u32,
+    /// The days late, if the extension cannot be subtracted from them because it is a date.
+    pub days_before_unusable_extension: Option<u32>,
     /// Whether Moodle's worksheet shows only a draft, or no submission at all.
     pub is_unsubmitted: bool,
-    /// Whether the upload is a git commit that course staff may have made. The grader suspects this
-    /// if the commit's author also committed to another student's repository.
-    pub may_be_staff_commit: bool,
     pub decision: Decision,
 }
 
@@ -69,6 +66,8 @@ pub enum Decision {
     Inactive,
     /// It is a commit that the repository's current branch lacks.
     OtherBranch,
+    /// It is a commit by the course staff, or a late merge with one.
+    StaffCommit,
     /// It is too many days late to be accepted.
     TooLate,
     /// It has not been decided yet, or it depends on the instructor's answer to a question.
@@ -76,6 +75,14 @@ pub enum Decision {
 }
 
 impl Attempt {
+    /// Returns the upload's name, with its lateness if that is known.
+    pub fn describe(&self) -> String {
+        match self.late_finding.lateness {
+            Lateness::Unknown => self.file.clone(),
+            lateness => format!("{} ({lateness})", self.file),
+        }
+    }
+
     pub fn serial(&self) -> u32 {
         self.submission.identity.serial
     }

@@ -1,11 +1,11 @@
 //! Chooses which of a student's uploads is graded. No other code makes that choice.
 
 use crate::ledger::attempt::{Attempt, Decision, find_newest, indexes_where};
-use crate::ledger::attempt_rule::{AttemptRule, Comparison, TestPoints, is_more};
+use crate::ledger::attempt_rule::{AttemptRule, Comparison, TestPoints};
 use crate::ledger::corrections::describe_correction_line;
-use crate::ledger::question::Question;
+use crate::ledger::doubt::Doubt;
 use crate::ledger::repeats::{find_original, is_new_since};
-use crate::model::lateness::{LatePolicy, Lateness, LatenessFinding};
+use crate::model::lateness::{LatePolicy, Lateness};
 use crate::model::lms;
 use crate::model::submission::Contents;
 use grade::lab::Lab;
@@ -20,7 +20,6 @@ pub struct UploadChooser<'a> {
     pub points: TestPoints<'a>,
     /// The index of the attempt that the instructor chose to grade, if any.
     pub instructors_choice: Option<usize>,
-    pub account_override: Option<AccountOverride>,
     /// The uploads that would count if the class had not been given more time.
     pub earlier_choices: &'a [usize],
 }
@@ -45,24 +44,14 @@ impl Choice {
     }
 }
 
-/// A line of `corrections.csv` that assigns an account's uploads to the student. The student's
-/// uploads from any other account are then not graded.
-#[derive(Clone, Copy)]
-pub struct AccountOverride {
-    pub line: usize,
-    /// The number of the last grading run before the instructor wrote the line. The instructor had
-    /// not seen any upload that appeared in a later run.
-    pub written_after_run: u32,
-}
-
 impl UploadChooser<'_> {
     /// Chooses the attempt to grade, and records a decision for each attempt.
     ///
     /// # Errors
     ///
-    /// Returns a question for the instructor if it is unclear which attempt to grade, and the
+    /// Returns a doubt if it is unclear which attempt to grade, and the
     /// answer could change the grade.
-    pub fn choose(&self, attempts: &mut [Attempt]) -> Result<Choice, Question> {
+    pub fn choose(&self, attempts: &mut [Attempt]) -> Result<Choice, Doubt> {
         let choice = match self.instructors_choice {
             Some(index) => {
                 self.check_instructors_choice(attempts, index)?;
@@ -93,31 +82,20 @@ impl UploadChooser<'_> {
         Ok(choice)
     }
 
-    /// Returns a question for the instructor if late penalties apply and it is not known how many
+    /// Returns a doubt if late penalties apply and it is not known how many
     /// days late `attempt` is.
-    pub fn check_penalty_is_known(&self, attempt: &Attempt) -> Result<(), Question> {
+    pub fn check_penalty_is_known(&self, attempt: &Attempt) -> Result<(), Doubt> {
         if !self.policy.has_late_penalty {
             return Ok(());
         }
         self.check_lateness_is_known(attempt)
     }
 
-    fn check_lateness_is_known(&self, attempt: &Attempt) -> Result<(), Question> {
-        let LatenessFinding { lateness, source } = &attempt.late_finding;
-        if matches!(lateness, Lateness::Days(_)) {
-            return Ok(());
+    fn check_lateness_is_known(&self, attempt: &Attempt) -> Result<(), Doubt> {
+        match attempt.late_finding.lateness {
+            Lateness::Days(_) => Ok(()),
+            _ => Err(Doubt::about_lateness(self.student, attempt, self.policy)),
         }
-        let problem = format!("the submission is {lateness} ({source})");
-        Err(if attempt.needs_extension_in_days {
-            Question::about_student(problem, self.student, "a number of days", "extension")
-        } else {
-            Question::about_file(
-                problem,
-                &attempt.file,
-                "a number, before any extension,",
-                "days late",
-            )
-        })
     }
 
     fn is_too_late(&self, attempt: &Attempt) -> bool {
@@ -135,12 +113,12 @@ impl UploadChooser<'_> {
         !self.is_too_late(&attempts[index]) && !self.is_too_late(&attempts[original])
     }
 
-    /// Checks the instructor's choice of the attempt at `index`, and returns a question if the
+    /// Checks the instructor's choice of the attempt at `index`, and returns a doubt if the
     /// choice needs to be confirmed.
     ///
-    /// That is the case if a new upload has appeared since the choice, if the chosen upload is
-    /// missing or may be another student's, or if it is too late while another upload is not.
-    fn check_instructors_choice(&self, attempts: &[Attempt], index: usize) -> Result<(), Question> {
+    /// That is the case if a new upload has appeared since the choice, or if the chosen upload is
+    /// missing or may be another student's.
+    fn check_instructors_choice(&self, attempts: &[Attempt], index: usize) -> Result<(), Doubt> {
         let chosen = &attempts[index];
         let Some(verdict) = &chosen.verdict else {
             return Ok(());
@@ -159,27 +137,20 @@ impl UploadChooser<'_> {
                 || is_new_since(attempts, other, verdict.file.written_after_run, self.lab)
         };
         if let Some(new) = rivals.iter().map(|&rival| &attempts[rival]).find(is_new) {
-            let problem = format!("{line} chose {}, but {} is new", chosen.file, new.file);
-            return Err(Question::about_whether_to_grade(problem, &new.file));
+            let fact = format!("{line} chose {}, but {} is new", chosen.file, new.file);
+            return Err(Doubt::about_which_counts(fact, [chosen, new]));
         }
         self.check_is_available(attempts, index)?;
         check_author_is_known(chosen)?;
-        if self.is_too_late(chosen) && !rivals.is_empty() {
-            let lateness = chosen.late_finding.lateness;
-            let problem = format!("{line} chose {}, which is {lateness}", chosen.file);
-            let question = Question::about_file(problem, &chosen.file, "no", "counts");
-            return Err(question.with_alternative("give the student an extension"));
-        }
         Ok(())
     }
 
     /// Chooses among the uploads that the late policy accepts.
-    fn apply_rule(&self, attempts: &[Attempt]) -> Result<Choice, Question> {
+    fn apply_rule(&self, attempts: &[Attempt]) -> Result<Choice, Doubt> {
         let open = indexes_where(attempts, Attempt::is_undecided);
         self.check_ownership(attempts, &open)?;
         let mut accepted = open.clone();
         accepted.retain(|&index| self.is_accepted(attempts, index));
-        self.check_uploads_of_other_accounts(attempts, accepted.is_empty())?;
         if accepted.is_empty() {
             return self.choose_for_feedback(attempts, &open);
         }
@@ -191,8 +162,10 @@ impl UploadChooser<'_> {
             !is_late(index) && !is_late(original)
         });
         let choice = match self.rule {
-            None => self.choose_latest_unless_worse(attempts, &accepted)?,
-            Some(AttemptRule::Latest) => Choice::settled(self.find_latest(attempts, &accepted)?),
+            // Without a rule, the review of the grade asks if an earlier attempt earns more.
+            None | Some(AttemptRule::Latest) => {
+                Choice::settled(self.find_latest(attempts, &accepted)?)
+            }
             Some(AttemptRule::OnTime) if !on_time.is_empty() => {
                 self.choose_on_time(attempts, &accepted, &on_time)?
             }
@@ -201,8 +174,15 @@ impl UploadChooser<'_> {
             }
         };
         let choice = self.keep_better_earlier_choice(attempts, &accepted, choice)?;
-        if let (Some(index), None) = (choice.graded, choice.untested) {
-            self.check_was_meant_to_be_graded(&attempts[index])?;
+        if let (Some(index), None) = (choice.graded, choice.untested)
+            && attempts[index].is_unsubmitted
+        {
+            let draft = &attempts[index];
+            let fact = format!(
+                "{} is not submitted in Moodle, but only a draft",
+                draft.file
+            );
+            return Err(Doubt::about_whether_it_counts(fact, draft));
         }
         Ok(choice)
     }
@@ -214,7 +194,7 @@ impl UploadChooser<'_> {
         attempts: &[Attempt],
         accepted: &[usize],
         on_time: &[usize],
-    ) -> Result<Choice, Question> {
+    ) -> Result<Choice, Doubt> {
         let last = self.find_latest(attempts, on_time)?;
         if accepted.len() > 1 {
             self.check_lateness_is_known(&attempts[last])?;
@@ -248,7 +228,7 @@ impl UploadChooser<'_> {
         attempts: &[Attempt],
         accepted: &[usize],
         choice: Choice,
-    ) -> Result<Choice, Question> {
+    ) -> Result<Choice, Doubt> {
         let (Some(graded), None) = (choice.graded, choice.untested) else {
             return Ok(choice);
         };
@@ -268,11 +248,7 @@ impl UploadChooser<'_> {
 
     /// Chooses among `open` uploads that are all too late. The student earns nothing, but still
     /// gets feedback on the newest one.
-    fn choose_for_feedback(
-        &self,
-        attempts: &[Attempt],
-        open: &[usize],
-    ) -> Result<Choice, Question> {
+    fn choose_for_feedback(&self, attempts: &[Attempt], open: &[usize]) -> Result<Choice, Doubt> {
         let is_available = |&&index: &&usize| self.check_is_available(attempts, index).is_ok();
         let Some(&index) = open.iter().find(is_available).or(open.first()) else {
             return Ok(Choice::default());
@@ -282,47 +258,13 @@ impl UploadChooser<'_> {
     }
 
     /// Returns the first upload of the newest solution among the `candidates`.
-    fn find_latest(&self, attempts: &[Attempt], candidates: &[usize]) -> Result<usize, Question> {
+    fn find_latest(&self, attempts: &[Attempt], candidates: &[usize]) -> Result<usize, Doubt> {
         let newest = self.break_tie(attempts, &find_newest(attempts, candidates))?;
         Ok(self.find_original(attempts, newest))
     }
 
-    /// Chooses the latest attempt, but asks for a rule if an earlier one earns more. Uploads that
-    /// no run has ever seen cannot be compared, so they are left to the review of the grade.
-    fn choose_latest_unless_worse(
-        &self,
-        attempts: &[Attempt],
-        accepted: &[usize],
-    ) -> Result<Choice, Question> {
-        let latest = self.find_latest(attempts, accepted)?;
-        let attempt = &attempts[latest];
-        let mut choice = Choice::settled(latest);
-        if accepted.len() == 1 || self.check_penalty_is_known(attempt).is_err() {
-            return Ok(choice);
-        }
-        let comparison = self.compare(attempts);
-        let Some(points) = comparison.points(latest) else {
-            choice.untested = comparison.find_untested(&[latest]);
-            return Ok(choice);
-        };
-        let mut rivals = accepted.to_vec();
-        rivals.retain(|&index| {
-            comparison.could_beat(index, points)
-                && !attempt.has_same_code(&attempts[index], self.lab)
-                && self.find_original(attempts, index) == index
-        });
-        if let Some((best, best_points)) = comparison.find_best(&rivals)
-            && is_more(best_points, points)
-        {
-            let problem = format!("{} earns less than {}", attempt.file, attempts[best].file);
-            return Err(Question::about_attempt_rule(problem));
-        }
-        choice.untested = comparison.find_untested(&rivals);
-        Ok(choice)
-    }
-
     /// Chooses the attempt with the most points. Only attempts that could win have to be tested.
-    fn choose_best(&self, attempts: &[Attempt], accepted: &[usize]) -> Result<Choice, Question> {
+    fn choose_best(&self, attempts: &[Attempt], accepted: &[usize]) -> Result<Choice, Doubt> {
         if let [only] = accepted[..] {
             self.check_is_available(attempts, only)?;
             return Ok(Choice::settled(only));
@@ -372,9 +314,9 @@ impl UploadChooser<'_> {
         }
     }
 
-    /// Returns a question if the attempt at `index` is missing, unless the results folder has kept
+    /// Returns a doubt if the attempt at `index` is missing, unless the results folder has kept
     /// its solution, and it was chosen or another upload has replaced it.
-    fn check_is_available(&self, attempts: &[Attempt], index: usize) -> Result<(), Question> {
+    fn check_is_available(&self, attempts: &[Attempt], index: usize) -> Result<(), Doubt> {
         let attempt = &attempts[index];
         let Some(cause) = &attempt.submission.missing_because else {
             return Ok(());
@@ -382,37 +324,21 @@ impl UploadChooser<'_> {
         let is_replacement =
             |other: &Attempt| !other.submission.is_missing() && other.is_newer_than(attempt);
         if !attempt.has_solution(self.lab) {
-            return Err(Question::about_missing_upload(&attempt.file, cause));
+            return Err(Doubt::about_missing_upload(attempt));
         }
         if self.instructors_choice == Some(index) || attempts.iter().any(is_replacement) {
             return Ok(());
         }
-        let problem = format!(
+        let fact = format!(
             "{} may count, but only a copy is left: {cause}",
             attempt.file
         );
-        Err(Question::about_whether_to_grade(problem, &attempt.file))
+        Err(Doubt::about_whether_it_counts(fact, attempt))
     }
 
-    /// Returns a question if the student or the instructor may not want `attempt` to be graded.
-    fn check_was_meant_to_be_graded(&self, attempt: &Attempt) -> Result<(), Question> {
-        let uncertainty = if let Some(line) = attempt.outdated_verdict_line {
-            format!(
-                "has changed since {} was written",
-                describe_correction_line(line)
-            )
-        } else if attempt.is_unsubmitted {
-            "is not submitted, according to Moodle's worksheet".to_string()
-        } else {
-            return Ok(());
-        };
-        let problem = format!("{} {uncertainty}", attempt.file);
-        Err(Question::about_whether_to_grade(problem, &attempt.file))
-    }
-
-    /// Returns a question for the instructor if one of the attempts at the indexes `open` may have
+    /// Returns a doubt if one of the attempts at the indexes `open` may have
     /// been made by someone other than this student.
-    fn check_ownership(&self, attempts: &[Attempt], open: &[usize]) -> Result<(), Question> {
+    fn check_ownership(&self, attempts: &[Attempt], open: &[usize]) -> Result<(), Doubt> {
         let mut unassigned = Vec::new();
         for attempt in open.iter().map(|&index| &attempts[index]) {
             check_author_is_known(attempt)?;
@@ -432,53 +358,17 @@ impl UploadChooser<'_> {
         };
         match unassigned.iter().find(is_by_another_person) {
             Some(other) => {
-                let problem = format!("{} and {} are from two accounts", first.file, other.file);
-                Err(Question::about_owner(problem, &first.file))
+                let fact = format!("{} and {} are from two accounts", first.file, other.file);
+                let advice = "If one is another student's, name that student under \"owner\".";
+                Err(Doubt::about_which_counts(fact, [*first, *other]).with_advice(advice))
             }
             None => Ok(()),
         }
     }
 
-    /// Checks the uploads that were ruled out when the instructor assigned another account to the
-    /// student. Returns a question if one of them may have to be graded after all.
-    ///
-    /// That is the case if the upload arrived after the instructor's correction, or if the student
-    /// has no other acceptable upload (`has_no_accepted_upload`).
-    fn check_uploads_of_other_accounts(
-        &self,
-        attempts: &[Attempt],
-        has_no_accepted_upload: bool,
-    ) -> Result<(), Question> {
-        let Some(correction) = self.account_override else {
-            return Ok(());
-        };
-        let source = describe_correction_line(correction.line);
-        for attempt in attempts {
-            if attempt.decision != Decision::OtherAccountAssigned || self.is_too_late(attempt) {
-                continue;
-            }
-            let is_new = is_new_since(attempts, attempt, correction.written_after_run, self.lab);
-            let problem = if is_new {
-                format!(
-                    "{source} assigned another file, but {} is new",
-                    attempt.file
-                )
-            } else if has_no_accepted_upload {
-                format!(
-                    "the file from {source} is too late, but {} may not be",
-                    attempt.file
-                )
-            } else {
-                continue;
-            };
-            return Err(Question::about_whether_to_grade(problem, &attempt.file));
-        }
-        Ok(())
-    }
-
-    /// Chooses one of the `tied` attempts, any of which could be the newest. Returns a question for
-    /// the instructor if they could get different grades.
-    fn break_tie(&self, attempts: &[Attempt], tied: &[usize]) -> Result<usize, Question> {
+    /// Chooses one of the `tied` attempts, any of which could be the newest. Returns a doubt if
+    /// they could get different grades.
+    fn break_tie(&self, attempts: &[Attempt], tied: &[usize]) -> Result<usize, Doubt> {
         for &index in tied {
             self.check_is_available(attempts, index)?;
         }
@@ -494,23 +384,22 @@ impl UploadChooser<'_> {
         let differs = |other: &&Attempt| !attempt.has_same_code(other, self.lab);
         match others.iter().map(|&index| &attempts[index]).find(differs) {
             Some(other) => {
-                let problem = format!("either {} or {} may be newer", attempt.file, other.file);
-                Err(Question::about_whether_to_grade(problem, &attempt.file))
+                let fact = format!("either {} or {} may be newer", attempt.file, other.file);
+                Err(Doubt::about_which_counts(
+                    fact,
+                    rivals.iter().map(|&index| &attempts[index]),
+                ))
             }
             None => Ok(first),
         }
     }
 }
 
-fn check_author_is_known(attempt: &Attempt) -> Result<(), Question> {
+fn check_author_is_known(attempt: &Attempt) -> Result<(), Doubt> {
     if attempt.claim.is_certain {
         return Ok(());
     }
-    let problem = format!(
-        "{} may be by {}",
-        attempt.file, attempt.possible_author_names
-    );
-    Err(Question::about_owner(problem, &attempt.file))
+    Err(Doubt::about_owner(attempt))
 }
 
 /// Makes the choice wrong on purpose, so that tests can see whether the review of grades notices.

@@ -7,7 +7,9 @@ use crate::import::matching::{AuthorClaim, Class};
 use crate::ledger::correction_values::{
     Extension, find_students, parse_days, parse_extension, parse_yes_or_no,
 };
-use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable, Line, NO_STUDENT};
+use crate::ledger::corrections_table::{
+    CORRECTIONS_FILE, CorrectionsTable, FIRST_TRIAL_LINE, Line, NO_STUDENT,
+};
 use crate::ledger::journal::{CorrectionLineRecord, Journal};
 use crate::model::lateness::{LatePolicy, format_time};
 use crate::model::submission::{LazyContents, Submission, relative_path};
@@ -34,6 +36,9 @@ impl<T> Corrected<T> {
 }
 
 pub fn describe_correction_line(number: usize) -> String {
+    if number >= FIRST_TRIAL_LINE {
+        return "an assumption that does not affect the grade".to_string();
+    }
     format!("{CORRECTIONS_FILE} line {number}")
 }
 
@@ -41,13 +46,9 @@ pub fn describe_correction_line(number: usize) -> String {
 #[derive(Clone, Debug, Default)]
 pub struct StudentCorrections {
     pub extension: Option<Corrected<Extension>>,
-    /// The extension of an earlier line, which `extension` replaces.
-    pub replaced_extension: Option<Corrected<Extension>>,
     pub excused: Option<Corrected<bool>>,
     /// The points to add after the late penalty and before scaling.
     pub adjustment: Option<Corrected<f64>>,
-    /// The adjustment of an earlier line, which `adjustment` replaces.
-    pub replaced_adjustment: Option<Corrected<f64>>,
     /// The points that the instructor has checked, so that they raise no doubt.
     pub confirmed: Option<Corrected<f64>>,
     pub comment: Option<Corrected<String>>,
@@ -274,14 +275,6 @@ impl Corrections {
             let old = self.students.remove(&student).unwrap_or_default();
             let new = new.clone();
             let merged = StudentCorrections {
-                replaced_extension: match new.extension {
-                    Some(_) => old.extension.clone(),
-                    None => old.replaced_extension,
-                },
-                replaced_adjustment: match new.adjustment {
-                    Some(_) => old.adjustment.clone(),
-                    None => old.replaced_adjustment,
-                },
                 confirmed: new.confirmed.or(old.confirmed),
                 extension: self.merge_cell("extension", old.extension, new.extension),
                 excused: self.merge_cell("excused", old.excused, new.excused),
@@ -366,13 +359,10 @@ impl Corrections {
         new: Option<Corrected<T>>,
     ) -> Option<Corrected<T>> {
         if let Some((old, new)) = old.as_ref().zip(new.as_ref()) {
-            let mut text = format!(
+            let text = format!(
                 "its {column:?} is ignored, because line {} replaces it",
                 new.line
             );
-            if column == "adjustment" {
-                text += ". To apply both, write their sum in one line";
-            }
             self.add_notice(old.line, text);
         }
         new.or(old)
@@ -415,8 +405,6 @@ impl ParsedLine {
                 })?,
                 excused: parse_corrected(line, journal, "excused", parse_yes_or_no)?,
                 adjustment: parse_corrected(line, journal, "adjustment", parse_points)?,
-                replaced_extension: None,
-                replaced_adjustment: None,
                 confirmed: parse_corrected(line, journal, "confirmed", parse_points)?,
                 comment: parse_corrected(line, journal, "comment", |text| Ok(text.to_string()))?,
             },

@@ -38,7 +38,14 @@ const UPLOAD_COLUMNS: [&str; 5] = ["student", "file", "days late", "counts", "ow
 /// The columns whose cells are about a student, and which the journal records one by one.
 const STUDENT_COLUMNS: [&str; 4] = ["extension", "excused", "adjustment", "confirmed"];
 
+/// The lowest number of a line that is only being tried out, and is not in the file.
+pub const FIRST_TRIAL_LINE: usize = usize::MAX / 2;
+
+/// The cells of a line to add, each with the name of its column.
+pub type NewLine = Vec<(&'static str, String)>;
+
 /// The corrections file as the instructor saved it.
+#[derive(Clone)]
 pub struct CorrectionsTable {
     table: Table,
     header_row: usize,
@@ -51,6 +58,12 @@ impl CorrectionsTable {
     pub fn parse(bytes: &[u8]) -> Result<CorrectionsTable> {
         let count_known = |row: &Row| row.iter().filter_map(|name| recognize_column(name)).count();
         let best_count = |rows: &[Row]| rows.iter().map(count_known).max().unwrap_or_default();
+        // A pasted answer may keep its indentation, after which a quote would not start a cell.
+        let unindented = std::str::from_utf8(bytes).map(|text| {
+            let lines = text.split_inclusive('\n');
+            String::from_iter(lines.map(|line| line.trim_start_matches(' ')))
+        });
+        let bytes = unindented.as_ref().map_or(bytes, String::as_bytes);
         let mut table = parse_table(bytes, best_count)?;
         if table.rows.iter().flatten().all(|c| c.trim().is_empty()) {
             table = spreadsheet_table(&[COLUMN_NAMES.map(str::to_string).into()]);
@@ -105,12 +118,8 @@ impl CorrectionsTable {
         }
         let mut rows = Vec::new();
         for (file, students) in groups {
-            let student_column = self.ensure_column("student");
-            let file_column = self.ensure_column("file");
-            let mut row = vec![String::new(); self.table.rows[self.header_row].len()];
-            row[student_column] = escape_formula(&students.join(GROUP_SEPARATOR));
-            row[file_column] = escape_formula(file);
-            rows.push(row);
+            let names = students.join(GROUP_SEPARATOR);
+            rows.push(self.build_row(&vec![("student", names), ("file", file.to_string())]));
         }
         // If the instructor just repeats a command, add nothing. A new line would also apply to
         // uploads that have arrived since, which the instructor has not seen.
@@ -124,7 +133,50 @@ impl CorrectionsTable {
         Ok(())
     }
 
-    pub fn column(&self, name: &str) -> Option<usize> {
+    /// Returns a copy of the table that ends with these `lines`.
+    pub fn with_trial_lines(&self, lines: &[NewLine]) -> CorrectionsTable {
+        let mut copy = self.clone();
+        for (number, line) in (FIRST_TRIAL_LINE..).zip(lines) {
+            let row = copy.build_row(line);
+            copy.table.rows.push(row);
+            copy.table.line_numbers.push(number);
+        }
+        copy
+    }
+
+    /// Returns `line` as text for this file. Any column that it needs is added to the header.
+    pub fn format_line(&mut self, line: &NewLine) -> Result<String> {
+        let row = self.build_row(line);
+        self.format_row(row)
+    }
+
+    pub fn format_header(&self) -> Result<String> {
+        self.format_row(self.table.rows[self.header_row].clone())
+    }
+
+    fn format_row(&self, row: Row) -> Result<String> {
+        let csv = to_csv(&Table {
+            rows: vec![row],
+            separator: self.table.separator,
+            ..Table::default()
+        })?;
+        Ok(String::from_utf8(csv)?.trim_end().to_string())
+    }
+
+    fn build_row(&mut self, line: &NewLine) -> Row {
+        let mut row = Row::new();
+        for (name, text) in line {
+            let column = self.ensure_column(name);
+            row.resize(self.columns.len(), String::new());
+            row[column] = match *name {
+                "adjustment" => text.clone(),
+                _ => escape_formula(text),
+            };
+        }
+        row
+    }
+
+    fn column(&self, name: &str) -> Option<usize> {
         self.columns.iter().position(|other| *other == Some(name))
     }
 

@@ -21,7 +21,7 @@ use std::path::Path;
 pub const JOURNAL_FILE: &str = "journal.json";
 
 /// The record of what earlier runs saw. It is stored in the results folder as [`JOURNAL_FILE`].
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Journal {
     /// The number of the current run. In the stored file, it is the number of the last run.
@@ -54,7 +54,7 @@ pub struct Journal {
 }
 
 /// The journal's record of a student on the roster.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 struct RosterEntry {
     name_spellings: Vec<String>,
     identifiers: Vec<Identifier>,
@@ -129,7 +129,7 @@ impl RosterTimeRecord {
 }
 
 /// The journal's record of one upload. It is the stored form of a [`Submission`].
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 struct UploadRecord {
     serial: u32,
     /// The result of [`Submission::main_path`], relative to the folder of submissions.

@@ -4,11 +4,10 @@ use crate::ledger::attempt::{Attempt, Decision, find_newest, indexes_where};
 use crate::ledger::correction_values::Extension;
 use crate::ledger::corrections::{
     ClassData, Corrected, Corrections, DaysLateCorrection, DaysLateTarget, MatchingUploads,
-    describe_correction_line,
 };
 use crate::ledger::journal::{CorrectionLineRecord, Journal, RosterTimeRecord};
 use crate::ledger::roster_uploads::OUTDATED_ROSTER_MESSAGE;
-use crate::model::lateness::{Lateness, LatenessFinding, days_late, format_time};
+use crate::model::lateness::{Lateness, LatenessFinding, StatedLateness, days_late, format_time};
 use crate::model::lms;
 use crate::model::submission::{Submission, SubmissionTime};
 use grade::lab::Lab;
@@ -20,6 +19,8 @@ pub struct LatenessFinder<'a> {
     pub corrections: &'a Corrections,
     pub student: usize,
     pub lab: Lab,
+    /// How late the course system counts the student's last upload.
+    pub stated: Option<StatedLateness>,
     /// The index of the attempt that the instructor chose to grade, if any.
     pub instructors_choice: Option<usize>,
 }
@@ -30,57 +31,41 @@ impl LatenessFinder<'_> {
     /// This also records in the `journal` which uploads each `days late` correction applies to, so
     /// that later runs do not apply the correction to newer uploads.
     pub fn set_lateness(&self, attempts: &mut [Attempt], journal: &mut Journal) {
-        let newest = match self.instructors_choice {
-            Some(index) => vec![index],
-            None => find_newest(attempts, &indexes_where(attempts, Attempt::is_undecided)),
-        };
-        // A `days late` line can name an attempt's file or student, but have been written for an
-        // earlier upload. This holds the number of such a line for each attempt. The lateness of
-        // that attempt is unknown.
-        let mut outdated_lines = vec![None; attempts.len()];
         for line in &self.corrections.days_late {
-            let (targets, possible_targets) = match &line.subject {
-                DaysLateTarget::File(file) => (
-                    self.find_attempts_for_file_correction(attempts, file),
-                    indexes_where(attempts, |attempt| {
-                        file.arrived_later.contains(&attempt.upload_id)
-                    }),
-                ),
+            let targets = match &line.subject {
+                DaysLateTarget::File(file) => {
+                    self.find_attempts_for_file_correction(attempts, file)
+                }
                 DaysLateTarget::Student { student, key } if *student == self.student => {
                     let seen = journal.lines.entry(key.clone()).or_default();
-                    (
-                        self.find_attempts_for_student_correction(attempts, line, seen),
-                        newest.clone(),
-                    )
+                    self.find_attempts_for_student_correction(attempts, line, seen)
                 }
                 DaysLateTarget::Student { .. } => continue,
             };
             for index in targets {
                 attempts[index].corrected_days_late = Some(line.days.clone());
             }
-            for index in possible_targets {
-                outdated_lines[index] = Some(line.days.line);
-            }
         }
 
         let corrections = self.corrections.students.get(&self.student);
         let extension = corrections.and_then(|one| one.extension.as_ref());
-        for (index, outdated_line) in outdated_lines.into_iter().enumerate() {
+        for index in 0..attempts.len() {
+            attempts[index].extension_days =
+                extension.map_or(0, |one| self.length_in_days(&one.value));
             attempts[index].late_finding = if let Some(days) = &attempts[index].corrected_days_late
             {
                 LatenessFinding::new(Lateness::Days(days.value), days.source())
-            } else if let Some(line) = outdated_line {
-                let source = format!(
-                    "{} was about another upload",
-                    describe_correction_line(line)
-                );
-                attempts[index].late_finding = LatenessFinding::new(Lateness::Unknown, source);
-                continue;
             } else {
                 self.lateness_from_export(attempts, index, journal)
             };
+            let attempt = &mut attempts[index];
+            attempt.max_days_late = self
+                .data
+                .policy
+                .days_after_due(attempt.submission.timestamp());
+            self.apply_stated_lateness(attempt);
             if let Some(extension) = extension {
-                self.apply_extension(&mut attempts[index], extension);
+                self.apply_extension(attempt, extension);
             }
         }
         for replaced in attempts
@@ -202,7 +187,7 @@ impl LatenessFinder<'_> {
                     "the roster has no status from Moodle's worksheet"
                 }
                 None if *submission.system == lms::AUTOLAB => {
-                    "only Autolab's grade export (--roster) has times, for the latest submissions"
+                    "Autolab's grade export has the time of the latest version only"
                 }
                 None if submission.version.is_some() => "the changes were not committed",
                 None => "the export has no time",
@@ -289,7 +274,10 @@ impl LatenessFinder<'_> {
         let has_other_file = time_record.is_some_and(RosterTimeRecord::has_attachments)
             || attempts.iter().any(is_other_file);
         if status.lateness.is_late() && has_other_file {
-            let source = format!("{} may be about another file", status.source);
+            let source = format!(
+                "{} is for the last of several files, which may not be the code",
+                status.source
+            );
             return Some(LatenessFinding::new(Lateness::Unknown, source));
         }
         if row.time.is_some() {
@@ -298,24 +286,74 @@ impl LatenessFinder<'_> {
         Some(status)
     }
 
+    /// Returns what the course system says about the student's deadline, if that covers `attempt`.
+    fn stated_lateness_for(&self, attempt: &Attempt) -> Option<StatedLateness> {
+        let upload = &attempt.submission;
+        let is_covered = if *upload.system == lms::MOODLE {
+            upload.identity.first_run <= self.data.roster_current_until_runs[self.student]
+        } else {
+            [&lms::AUTOLAB, &lms::GRADESCOPE].contains(&upload.system)
+        };
+        self.stated
+            .filter(|_| is_covered && attempt.corrected_days_late.is_none())
+    }
+
+    /// Allows for a later deadline that the course system has for this student.
+    fn apply_stated_lateness(&self, attempt: &mut Attempt) {
+        let Some(stated) = self.stated_lateness_for(attempt) else {
+            return;
+        };
+        attempt.granted_days = match self.data.policy.days_after_due(stated.time) {
+            Some(by_due) => by_due.saturating_sub(stated.days),
+            None if stated.has_extension => attempt.extension_days,
+            None => 0,
+        };
+        let system = attempt.submission.system;
+        let finding = &mut attempt.late_finding;
+        if *system == lms::MOODLE {
+            // Moodle's status already counts from the student's own deadline.
+            attempt.max_days_late =
+                Some(stated.days + attempt.granted_days.min(attempt.extension_days));
+        } else if let Lateness::Days(days @ 1..) = finding.lateness
+            && attempt.granted_days > 0
+        {
+            finding.lateness = Lateness::Days(days.saturating_sub(attempt.granted_days));
+            finding.source += &format!(", and the student's own deadline in {}", system.name);
+        }
+    }
+
+    fn length_in_days(&self, extension: &Extension) -> u32 {
+        match (extension, &self.data.policy.deadline) {
+            (Extension::Days(days), _) => *days,
+            (Extension::Until(until), Some(deadline)) => days_late(until.timestamp(), deadline),
+            (Extension::Until(_), None) => 0,
+        }
+    }
+
+    /// Subtracts the part of `extension` that the course system has not already granted.
     fn apply_extension(&self, attempt: &mut Attempt, extension: &Corrected<Extension>) {
         let before = attempt.late_finding.lateness;
         let gives_no_time = match &extension.value {
             Extension::Days(days) => *days == 0,
             Extension::Until(until) => Some(until) < self.data.policy.deadline.as_ref(),
         };
-        if before == Lateness::ON_TIME || gives_no_time {
+        let is_granted = (1..=attempt.granted_days).contains(&attempt.extension_days);
+        if before == Lateness::ON_TIME || gives_no_time || is_granted {
             return;
         }
-        attempt.is_extended = true;
         // If the instructor set the days late, ignore the upload's time, which may be wrong.
         let is_corrected = attempt.corrected_days_late.is_some();
         let time = attempt.submission.time.filter(|_| !is_corrected);
+        let stated_time = self
+            .stated_lateness_for(attempt)
+            .and_then(|stated| stated.time);
+        let counts_from_due = is_corrected || stated_time.is_some();
         let (extra_days, length) = match &extension.value {
             Extension::Days(1) => (Some(1), "of 1 day".to_string()),
             Extension::Days(days) => (Some(*days), format!("of {days} days")),
             Extension::Until(until) => (
-                self.extension_in_whole_days(until).filter(|_| is_corrected),
+                self.extension_in_whole_days(until)
+                    .filter(|_| counts_from_due),
                 format!("to {}", format_time(until)),
             ),
         };
@@ -333,18 +371,18 @@ impl LatenessFinder<'_> {
                 let finding = self.compare_with_deadline(&attempt.submission, time, deadline);
                 finding.lateness
             }
-            (_, _, Lateness::Days(days), Some(extra)) => Lateness::Days(days.saturating_sub(extra)),
-            (_, _, Lateness::Days(_), None) => {
-                attempt.needs_extension_in_days = true;
+            (_, _, Lateness::Days(days), Some(extra)) => Lateness::Days(
+                (days + attempt.granted_days)
+                    .saturating_sub(extra)
+                    .min(days),
+            ),
+            (_, _, Lateness::Days(days), None) => {
+                attempt.days_before_unusable_extension = Some(days);
                 Lateness::Unknown
             }
             _ => Lateness::Unknown,
         };
         attempt.late_finding.source += &format!(", extension {length} in {}", extension.source());
-        if attempt.needs_extension_in_days {
-            attempt.late_finding.source +=
-                " (give it in days, because the lateness is known only in days)";
-        }
     }
 
     /// Returns the length in days of an extension that ends at `until`. Returns `None` if there is
@@ -356,6 +394,7 @@ impl LatenessFinder<'_> {
 }
 
 /// Marks an upload of unknown lateness as on time if the same account made a later one on time.
+/// Otherwise, the later uploads limit how late it can be.
 fn infer_lateness_from_order(attempts: &mut [Attempt]) {
     for index in indexes_where(attempts, |one| {
         one.late_finding.lateness == Lateness::Unknown
@@ -370,6 +409,12 @@ fn infer_lateness_from_order(attempts: &mut [Attempt]) {
         if !attempt.submission.is_missing() && attempts.iter().any(is_later_and_on_time) {
             let source = "a later upload was on time";
             attempts[index].late_finding = LatenessFinding::new(Lateness::ON_TIME, source);
+        } else if attempt.max_days_late.is_none() {
+            let later = attempts.iter().filter(|other| {
+                other.submission.has_same_account(&attempt.submission)
+                    && other.is_newer_than(attempt)
+            });
+            attempts[index].max_days_late = later.filter_map(|other| other.max_days_late).min();
         }
     }
 }

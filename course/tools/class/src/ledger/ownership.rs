@@ -56,11 +56,11 @@ impl<'a> Ownership<'a> {
         let file = &assignment.file;
         let is_same_account = |&named: &usize| {
             let named = &self.data.submissions[named];
-            if *upload.system != lms::COLLECTED_BY_HAND {
+            if *upload.system != lms::COLLECTED_BY_HAND && !upload.is_from_default_group() {
                 return upload.has_same_account(named);
             }
-            // Files that were collected by hand have no account. A later file with the same name
-            // may be another student's.
+            // These files have no account of one student, so a later file with the same name may be
+            // another student's.
             let was_known = upload.identity.first_run <= file.written_after_run;
             upload.containing_entry() == named.containing_entry()
                 && (was_known || upload.has_same_repository(named))
@@ -81,6 +81,9 @@ impl<'a> Ownership<'a> {
                 is_certain: true,
             };
             return assignment.students.iter().map(to_claim).collect();
+        }
+        if self.data.submissions[id].is_from_default_group() {
+            return self.data.claims[id].clone();
         }
         // Drop an uncertain claim if a correction assigned another upload to its student.
         let is_plausible =

@@ -1,29 +1,30 @@
 //! The ledger: a row for each upload, with who made it, how late it is, and whether it counts.
 //!
 //! Every fact has a source that the instructor can check. If a fact that affects a grade is unknown
-//! or ambiguous, the ledger records a [`Question`], and the grade stays empty.
+//! or ambiguous, the ledger records a [`Doubt`].
 
-use crate::import::grade_book::{ExistingGrade, GradeBook};
+use crate::import::grade_book::{ExistingGrade, GradeBook, is_same_score};
 use crate::import::matching::AuthorClaim;
 use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::{AttemptRule, TestPoints};
-use crate::ledger::choice::{AccountOverride, Choice, UploadChooser};
+use crate::ledger::choice::{Choice, UploadChooser};
 use crate::ledger::corrections::{
     ClassData, Corrections, DaysLateTarget, OwnerAssignment, StudentCorrections, UploadVerdict,
     describe_correction_line,
 };
+use crate::ledger::doubt::{Doubt, Reading};
 use crate::ledger::journal::Journal;
 use crate::ledger::late_findings::LatenessFinder;
 use crate::ledger::ownership::Ownership;
-use crate::ledger::question::Question;
+use crate::ledger::recorded_lateness::{AutolabFormula, read_stated_lateness};
 use crate::ledger::repeats::rule_out_uploads_without_solution;
+use crate::ledger::staff_commits::Staff;
 use crate::model::lateness::{Lateness, LatenessFinding};
 use crate::model::lms;
-use crate::model::submission::{Submission, relative_path};
+use crate::model::submission::Submission;
 use grade::lab::Lab;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap, HashSet};
-use std::path::Path;
+use std::collections::{BTreeMap, HashMap};
 
 /// The table of all uploads. It says who made each one, how late it is, and whether it is graded.
 #[derive(Default)]
@@ -35,8 +36,6 @@ pub struct Ledger {
     /// Warnings about lines of `corrections.csv` that have no effect, or may have an unintended
     /// one.
     pub notices: Vec<String>,
-    /// The one question that stands for those of all students whose grades depend on `--attempt`.
-    class_question: Option<Question>,
 }
 
 /// How to choose among a student's attempts.
@@ -51,40 +50,44 @@ pub struct ChoiceOptions<'a> {
 }
 
 /// The ledger's entries for one student.
+#[derive(Clone)]
 pub struct StudentRecord {
+    /// The student's position in the class.
+    pub student: usize,
     pub name: String,
     pub emails: Vec<String>,
     /// The student's uploads, newest first as far as their order is known.
     pub attempts: Vec<Attempt>,
     /// The index of the attempt that the grade is based on.
     graded_index: Option<usize>,
-    /// The index of an attempt that has to be tested before `graded_index` is final.
-    untested_index: Option<usize>,
+    /// An attempt that has to be tested before the grade is final.
+    pub untested: Option<Attempt>,
     /// The rule by which the attempt was chosen, if the instructor gave one.
     pub rule: Option<AttemptRule>,
     /// Whether the graded attempt was chosen because it has the most points.
     pub is_chosen_by_points: bool,
     /// The line of `corrections.csv` in which the instructor chose the attempt to grade, if any.
     pub instructors_choice_line: Option<usize>,
-    /// The last line that assigns an upload to the student, even if a later line takes it away.
-    pub owner_line: Option<usize>,
     /// If the student is excused, where that is recorded, such as "the grade book".
     pub excused_by: Option<String>,
-    /// What the instructor has to answer before the student can get a grade, if anything.
-    pub question: Option<Question>,
+    /// What has to be settled before the student can get a grade, if anything.
+    pub doubt: Option<Doubt>,
+    /// The fact of a doubt whose readings all give the same grade. This record follows the first.
+    pub harmless_doubt: Option<String>,
+    /// `None` unless the roster is Autolab's grade export.
+    pub autolab: Option<AutolabFormula>,
     pub corrections: StudentCorrections,
 }
 
 impl StudentRecord {
     /// Returns whether it depends on further tests which attempt counts.
     pub fn is_comparing_attempts(&self) -> bool {
-        self.untested_index.is_some()
+        self.untested.is_some()
     }
 
     /// Returns the attempt whose test results are needed next.
     pub fn attempt_to_test(&self) -> Option<&Attempt> {
-        let index = self.untested_index.or(self.graded_index)?;
-        Some(&self.attempts[index])
+        self.untested.as_ref().or(self.graded_attempt())
     }
 
     /// Returns the attempt that the grade is based on.
@@ -98,9 +101,20 @@ impl StudentRecord {
             Decision::Discarded,
             Decision::Inactive,
             Decision::OtherBranch,
+            Decision::StaffCommit,
         ];
         let mut attempts = self.attempts.iter();
         attempts.any(|attempt| !unsubmitted.contains(&attempt.decision))
+    }
+
+    /// Returns the adjustment, unless it only repeats the tweak in Autolab.
+    pub fn adjustment(&self) -> Option<f64> {
+        let points = self.corrections.adjustment.as_ref()?.value;
+        (self.tweak() == 0.0 || !is_same_score(points, self.tweak())).then_some(points)
+    }
+
+    pub fn tweak(&self) -> f64 {
+        self.autolab.map_or(0.0, |formula| formula.tweak)
     }
 
     fn would_get_grade(&self) -> bool {
@@ -115,13 +129,15 @@ pub struct UnownedSubmission {
     /// Why the upload has no owner. The ledger shows this in its "student from" column.
     pub source: String,
     pub is_discarded: bool,
-    /// The question that asks the instructor who made the upload. If an account has several unowned
-    /// uploads, only the first gets a question, because the answer applies to all of them.
-    pub question: Option<Question>,
+    /// Whether to tell the instructor about it. If an account has several unowned uploads, only the
+    /// first is reported, because an `owner` applies to all of them.
+    pub is_reported: bool,
 }
 
 impl Ledger {
+    /// Builds the records of these `students`. The notices hold only if that is the whole class.
     pub fn build(
+        students: &[usize],
         data: &ClassData<'_>,
         corrections: &Corrections,
         grade_book: Option<&GradeBook<'_>>,
@@ -136,17 +152,11 @@ impl Ledger {
             options,
             claims: ids.map(|id| ownership.claims(id)).collect(),
             ownership,
-            staff_authors: find_authors_of_several_clones(data.submissions),
+            staff: Staff::find(data.submissions),
         };
-        let build_record = |student| {
-            let existing_grade =
-                grade_book.map_or(ExistingGrade::Empty, |book| book.existing_grade(student));
-            builder.build_record(student, existing_grade, journal)
-        };
-        let students = 0..data.class.members.len();
-        let mut records: Vec<StudentRecord> = students.map(build_record).collect();
+        let build_record = |&student| builder.build_record(student, grade_book, journal);
+        let records: Vec<StudentRecord> = students.iter().map(build_record).collect();
         Ledger {
-            class_question: ask_class_for_attempt_rule(&mut records),
             notices: builder.list_notices(&records),
             unowned: builder.list_unowned(),
             records,
@@ -162,7 +172,7 @@ impl Ledger {
                 |record: &StudentRecord| record.graded_attempt().map(|attempt| attempt.upload_id);
             let verdict = record.graded_attempt().and_then(|one| one.verdict.as_ref());
             let is_confirmed = verdict.is_some_and(|verdict| !verdict.is_legacy);
-            let was_undecided = old.question.is_some() && old.graded_index.is_none();
+            let was_undecided = old.doubt.is_some() && old.graded_index.is_none();
             let is_pending = record.is_comparing_attempts() || old.is_comparing_attempts();
             let is_settled =
                 record.excused_by.is_some() || is_confirmed || was_undecided || is_pending;
@@ -177,24 +187,16 @@ impl Ledger {
                 .map_or("no upload", |attempt| &attempt.file);
             let attempt = &mut record.attempts[index];
             attempt.decision = Decision::Undecided;
-            let problem = format!(
+            let fact = format!(
                 "the corrections now select {}, but an earlier release graded {before}",
                 attempt.file
             );
-            record.question = Some(Question::about_whether_to_grade(problem, &attempt.file));
+            let as_before = match old.graded_attempt() {
+                Some(old) => Reading::choosing(old),
+                None => Reading::discarding(attempt),
+            };
+            record.doubt = Some(Doubt::new(fact, [Reading::choosing(attempt), as_before]));
         }
-    }
-
-    /// Returns every open question, with the student or the file that it is about.
-    pub fn questions(&self) -> Vec<(&str, &Question)> {
-        let records = self.records.iter().map(|one| (&one.name, &one.question));
-        let unowned = self.unowned.iter().map(|one| (&one.file, &one.question));
-        let individual = records
-            .chain(unowned)
-            .filter_map(|(subject, question)| Some((subject.as_str(), question.as_ref()?)))
-            .filter(|(_, question)| !question.is_for_class);
-        let for_class = self.class_question.iter().map(|one| ("The class", one));
-        for_class.chain(individual).collect()
     }
 }
 
@@ -206,18 +208,19 @@ struct LedgerBuilder<'a> {
     /// For each submission, the students who made it or may have made it, with the instructor's
     /// corrections applied.
     claims: Vec<Vec<AuthorClaim>>,
-    /// The commit authors who are probably course staff, because they committed to several
-    /// students' repositories.
-    staff_authors: HashSet<&'a str>,
+    staff: Staff<'a>,
 }
 
 impl LedgerBuilder<'_> {
     fn build_record(
         &self,
         student: usize,
-        existing_grade: ExistingGrade,
+        grade_book: Option<&GradeBook<'_>>,
         journal: &mut Journal,
     ) -> StudentRecord {
+        let policy = self.data.policy;
+        let existing_grade =
+            grade_book.map_or(ExistingGrade::Empty, |book| book.existing_grade(student));
         let member = &self.data.class.members[student];
         let corrections = self.corrections.students.get(&student);
         let corrections = corrections.cloned().unwrap_or_default();
@@ -234,21 +237,23 @@ impl LedgerBuilder<'_> {
             earlier_choices,
         } = self.options;
         rule_out_uploads_without_solution(&mut attempts, lab);
-        let account_override = self.apply_account_override(student, &mut attempts);
-        let instructors_choice = find_instructors_choice(&mut attempts, account_override);
+        let override_line = self.apply_account_override(student, &mut attempts);
+        let instructors_choice = find_instructors_choice(&mut attempts, override_line);
         let lateness_finder = LatenessFinder {
             data: self.data,
             corrections: self.corrections,
             student,
             lab,
+            stated: grade_book.and_then(|book| read_stated_lateness(book, student, policy)),
             instructors_choice,
         };
         lateness_finder.set_lateness(&mut attempts, journal);
+        self.staff.rule_out_late_merges(&mut attempts);
 
         let chooser = UploadChooser {
             student: &member.name,
             lab,
-            policy: self.data.policy,
+            policy,
             // An excused student gets feedback, but has no grade that is worth comparing.
             rule: if excused_by.is_some() {
                 Some(AttemptRule::Latest)
@@ -257,47 +262,54 @@ impl LedgerBuilder<'_> {
             },
             points,
             instructors_choice,
-            account_override,
             earlier_choices,
         };
-        let (mut choice, mut question) = match chooser.choose(&mut attempts) {
+        let (mut choice, mut doubt) = match chooser.choose(&mut attempts) {
             Ok(choice) => (choice, None),
-            Err(question) => (Choice::default(), Some(question)),
+            Err(doubt) => (Choice::default(), Some(doubt)),
         };
         if let (Some(index), None) = (choice.graded, choice.untested) {
             let graded = &attempts[index];
             if let Err(about_lateness) = chooser.check_penalty_is_known(graded) {
                 attempts[index].decision = Decision::Undecided;
-                question = Some(about_lateness);
+                doubt = Some(about_lateness);
             } else if excused_by.is_none() {
                 choice.untested = chooser.find_untested_autolab_version(&attempts);
             }
         }
         let verdict = instructors_choice.and_then(|index| attempts[index].verdict.as_ref());
-        let mut assignments = self.corrections.assignments.iter();
-        let assignment = assignments.rfind(|one| one.students.contains(&student));
         let mut record = StudentRecord {
-            owner_line: assignment.map(|one| one.line),
+            student,
+            harmless_doubt: None,
+            untested: choice.untested.map(|index| attempts[index].clone()),
+            autolab: grade_book.and_then(|book| {
+                AutolabFormula::read(book, student, &attempts, &corrections, policy)
+            }),
             name: member.name.clone(),
             emails: member.emails.clone(),
             instructors_choice_line: verdict.map(|verdict| verdict.line),
             attempts,
             graded_index: choice.graded,
-            untested_index: choice.untested,
             is_chosen_by_points: choice.is_by_points,
             rule,
-            question: question.filter(|_| excused_by.is_none()),
+            doubt: doubt.filter(|_| excused_by.is_none()),
             excused_by,
             corrections,
         };
         if let ExistingGrade::Unrecognized(text) = existing_grade
             && record.corrections.excused.is_none()
-            && record.question.is_none()
+            && record.doubt.is_none()
             && record.would_get_grade()
         {
-            let problem = format!("the grade book has {text:?}, which may mean excused");
-            let question = Question::about_student(problem, &record.name, "yes or no", "excused");
-            record.question = Some(question);
+            let fact = format!("the grade book has {text:?}, which may mean excused");
+            let read_as = |condition, value| {
+                Reading::about_student(condition, &record.name).with_cell("excused", value)
+            };
+            let readings = [
+                read_as("the student is excused", "yes"),
+                read_as("the student is not excused", "no"),
+            ];
+            record.doubt = Some(Doubt::new(fact, readings));
         }
         record
     }
@@ -338,36 +350,33 @@ impl LedgerBuilder<'_> {
             .iter()
             .rev()
             .filter(is_for_student);
-        let verdict = verdicts
-            .clone()
-            .find(|one| one.file.existing_when_written.contains(&id));
-        let outdated_verdict = verdicts.find(|one| one.file.arrived_later.contains(&id));
+        let verdict = verdicts.find(|one| one.file.existing_when_written.contains(&id));
         let status = class
             .roster
             .and_then(|roster| roster.students[claim.student].moodle_status.as_ref());
         let claims = self.claims[id].iter();
-        let names: Vec<&str> = claims.map(|c| &*class.members[c.student].name).collect();
-        let author = submission.commit.as_ref().map(|commit| &*commit.author);
+        let names = claims.map(|claim| class.members[claim.student].name.clone());
         Attempt {
             upload_id: id,
             submission: submission.clone(),
             lazy_contents: self.data.contents[id].clone(),
             file: submission.display_path(self.data.folder),
             claim: claim.clone(),
-            possible_author_names: names.join(" or "),
+            possible_author_names: names.collect(),
             assigned_on_line: self.ownership.assignment(id).map(|one| one.line),
             verdict: verdict.cloned(),
-            outdated_verdict_line: outdated_verdict.map(|verdict| verdict.line),
             corrected_days_late: None,
             late_finding: LatenessFinding::new(Lateness::Unknown, ""),
-            is_extended: false,
-            needs_extension_in_days: false,
+            max_days_late: None,
+            extension_days: 0,
+            granted_days: 0,
+            days_before_unusable_extension: None,
             is_unsubmitted: *submission.system == lms::MOODLE
                 && status.is_some_and(|one| !one.is_submitted()),
-            may_be_staff_commit: author.is_some_and(|author| self.staff_authors.contains(author)),
             decision: match verdict {
                 Some(verdict) if !verdict.counts => Decision::Discarded,
                 _ if submission.is_inactive => Decision::Inactive,
+                _ if self.staff.has_authored(submission) => Decision::StaffCommit,
                 _ if submission.is_on_other_branch() => Decision::OtherBranch,
                 _ => Decision::Undecided,
             },
@@ -375,13 +384,9 @@ impl LedgerBuilder<'_> {
     }
 
     /// If the instructor assigned an account to the student in place of all others, rules out the
-    /// student's attempts from those other accounts. Returns the last correction that does this, if
+    /// student's attempts from those other accounts. Returns the last line that does this, if
     /// there is one.
-    fn apply_account_override(
-        &self,
-        student: usize,
-        attempts: &mut [Attempt],
-    ) -> Option<AccountOverride> {
+    fn apply_account_override(&self, student: usize, attempts: &mut [Attempt]) -> Option<usize> {
         let find_covered = |line: &OwnerAssignment| {
             let is_covered = |one: &&Attempt| {
                 one.is_undecided() && self.ownership.assignment_applies_to(line, one.upload_id)
@@ -397,10 +402,7 @@ impl LedgerBuilder<'_> {
                 attempt.decision = Decision::OtherAccountAssigned;
             }
         }
-        Some(AccountOverride {
-            line: line.line,
-            written_after_run: line.file.written_after_run,
-        })
+        Some(line.line)
     }
 
     fn list_unowned(&self) -> Vec<UnownedSubmission> {
@@ -422,21 +424,20 @@ impl LedgerBuilder<'_> {
                 }
                 None => "the students with this name have other submissions".to_string(),
             };
-            let has_question = |other: &UnownedSubmission| {
+            let stands_for_it = |other: &UnownedSubmission| {
                 let is_same_source = *submission.system != lms::COLLECTED_BY_HAND
                     || submission.containing_entry() == other.submission.containing_entry();
-                other.question.is_some()
+                other.is_reported
                     && is_same_source
                     && submission.has_same_account(&other.submission)
             };
-            let needs_question = discarding_line.is_none()
+            let is_reported = discarding_line.is_none()
                 && !submission.is_missing()
-                && !unowned.iter().any(has_question);
-            let path = relative_path(submission.main_path(), folder);
+                && !unowned.iter().any(stands_for_it);
             unowned.push(UnownedSubmission {
                 submission: submission.clone(),
                 file: submission.display_path(folder),
-                question: needs_question.then(|| Question::about_owner(source.clone(), &path)),
+                is_reported,
                 source,
                 is_discarded: discarding_line.is_some(),
             });
@@ -455,26 +456,24 @@ impl LedgerBuilder<'_> {
             }
         };
         let attempts = || records.iter().flat_map(|record| &record.attempts);
-        let has_late_penalty = self.data.policy.has_late_penalty;
+        let lateness_matters =
+            self.data.policy.has_late_penalty || self.options.rule == Some(AttemptRule::OnTime);
         for line in &self.corrections.days_late {
             let is_applied = |attempt: &Attempt| {
-                let matters = matches!(
-                    attempt.decision,
-                    Decision::Counts | Decision::TooLate | Decision::Undecided
-                );
-                matters
-                    && attempt.corrected_days_late.as_ref().map(|one| one.line)
-                        == Some(line.days.line)
+                attempt
+                    .corrected_days_late
+                    .as_ref()
+                    .is_some_and(|one| one.line == line.days.line)
             };
             let is_waiting = matches!(line.subject, DaysLateTarget::Student { student, .. }
-                if records[student].question.is_some());
-            if !has_late_penalty {
+                if records.iter().any(|one| one.student == student && one.doubt.is_some()));
+            if !lateness_matters {
                 add_notice(
                     line.days.line,
                     "its \"days late\" costs nothing without --late-rule",
                 );
             } else if !is_waiting && !attempts().any(is_applied) {
-                let text = "its \"days late\" is ignored, because its upload does not count or a \
+                let text = "its \"days late\" is ignored, because it fits no upload or a \
                             later line replaces it";
                 add_notice(line.days.line, text);
             }
@@ -508,7 +507,7 @@ impl LedgerBuilder<'_> {
         }
         for record in records {
             let corrections = &record.corrections;
-            if let Some(extension) = corrections.extension.as_ref().filter(|_| !has_late_penalty) {
+            if let Some(extension) = corrections.extension.as_ref().filter(|_| !lateness_matters) {
                 add_notice(
                     extension.line,
                     "its \"extension\" changes nothing without --late-rule",
@@ -531,34 +530,6 @@ impl LedgerBuilder<'_> {
     }
 }
 
-/// Returns the question for the whole class, if any student's grade depends on `--attempt`.
-///
-/// It also covers the students whose earlier attempts are still untested, because some answers make
-/// those tests unnecessary.
-fn ask_class_for_attempt_rule(records: &mut [StudentRecord]) -> Option<Question> {
-    let class_problem = |record: &StudentRecord| {
-        let question = record.question.as_ref().filter(|one| one.is_for_class)?;
-        Some(question.problem.clone())
-    };
-    let example = records.iter().find_map(class_problem)?;
-    for record in records.iter_mut() {
-        if let (Some(graded), Some(untested)) = (record.graded_index, record.untested_index)
-            && graded != untested
-            && record.rule.is_none()
-        {
-            let problem = "an earlier attempt may earn more".to_string();
-            record.question = Some(Question::about_attempt_rule(problem));
-            record.attempts[graded].decision = Decision::Undecided;
-            record.untested_index = None;
-        }
-    }
-    let count = records.iter().filter_map(class_problem).count();
-    Some(Question::about_attempt_rule(format!(
-        "a later attempt can lower a grade, which affects {count} of the students. For example, \
-         {example}"
-    )))
-}
-
 fn format_notices(notices: &BTreeMap<usize, Vec<String>>) -> Vec<String> {
     let mut lines = Vec::new();
     for (&line, texts) in notices {
@@ -573,12 +544,12 @@ fn format_notices(notices: &BTreeMap<usize, Vec<String>>) -> Vec<String> {
 /// undecided.
 fn find_instructors_choice(
     attempts: &mut [Attempt],
-    account_override: Option<AccountOverride>,
+    override_line: Option<usize>,
 ) -> Option<usize> {
     let choice_line = |attempt: &Attempt| {
         let line = attempt.verdict.as_ref().filter(|one| one.counts)?.line;
         let is_replaced = attempt.decision == Decision::OtherAccountAssigned
-            && account_override.is_some_and(|overriding| overriding.line > line);
+            && override_line.is_some_and(|overriding| overriding > line);
         (!is_replaced).then_some(line)
     };
     let choices = attempts.iter().enumerate();
@@ -586,20 +557,4 @@ fn find_instructors_choice(
     let (_, index) = choices.max()?;
     attempts[index].decision = Decision::Undecided;
     Some(index)
-}
-
-fn find_authors_of_several_clones(submissions: &[Submission]) -> HashSet<&str> {
-    let mut first_clones: HashMap<&str, &Path> = HashMap::new();
-    let mut authors = HashSet::new();
-    for submission in submissions {
-        if let Some(commit) = &submission.commit
-            && *first_clones
-                .entry(&commit.author)
-                .or_insert(submission.containing_entry())
-                != submission.containing_entry()
-        {
-            authors.insert(commit.author.as_str());
-        }
-    }
-    authors
 }

@@ -148,8 +148,8 @@ fn add_autolab_time(
     let latest = described.map(|version| version.sequence).max();
     for version in versions {
         let source = match &time {
+            _ if Some(version.sequence) < latest => continue,
             _ if !is_described(version) => OUTDATED_ROSTER_MESSAGE,
-            _ if Some(version.sequence) != latest => continue,
             Ok(time) => {
                 let source = "Autolab's time of the latest submission";
                 version.time = SubmissionTime::new(Some(*time), source);

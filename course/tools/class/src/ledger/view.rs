@@ -1,4 +1,4 @@
-//! Presents the ledger to the instructor: as a table, as a summary, and as a list of questions.
+//! Presents the ledger to the instructor: as a table, as a summary, and as a list of doubts.
 
 use crate::import::discover::DiscoveredFiles;
 use crate::ledger::attempt::{Attempt, Decision};
@@ -78,7 +78,7 @@ pub fn format_table(ledger: &Ledger, policy: &LatePolicy) -> Vec<Row> {
         } else if unowned.submission.is_missing() {
             ("no", "missing")
         } else {
-            ("undecided", "needs a correction")
+            ("undecided", "no owner")
         };
         let file = &unowned.file;
         let time = &format_time(&unowned.submission);
@@ -112,6 +112,7 @@ fn describe_decision(record: &StudentRecord, attempt: &Attempt) -> (&'static str
         Decision::Discarded => ("no", "discarded"),
         Decision::Inactive => ("no", "not the active version"),
         Decision::OtherBranch => ("no", "on another branch"),
+        Decision::StaffCommit => ("no", "the staff's code"),
         Decision::TooLate => ("no", "too late"),
         Decision::Undecided => ("undecided", "needs a correction"),
     };
@@ -198,7 +199,10 @@ pub fn format_summary(
     for (label, names) in [
         ("Submitted more than once", names(&|r| r.attempts.len() > 1)),
         ("Late", names(&is_late)),
-        ("Lateness does not depend on --due", names(&has_no_time)),
+        (
+            "Lateness is from a status or mark, not from --due",
+            names(&has_no_time),
+        ),
         ("No submission", names(&|r| !r.has_submission())),
         ("Excused", names(&|r| r.excused_by.is_some())),
         ("Ignored files", ignored_files),
@@ -214,17 +218,20 @@ pub fn format_summary(
     to_terminal_lines(&lines)
 }
 
-/// Returns the text that lists the open questions for the instructor, each with instructions for
-/// answering it.
-pub fn format_questions(ledger: &Ledger) -> String {
+/// Returns the text that lists what the ledger leaves open before any test has run.
+pub fn format_doubts(ledger: &Ledger) -> String {
     let mut lines = Vec::new();
-    for (subject, question) in ledger.questions() {
-        if lines.is_empty() {
-            lines.push(String::new());
-            lines.push("These get no grade until you add a correction:".to_string());
+    for record in &ledger.records {
+        if let Some(doubt) = &record.doubt {
+            lines.push(format!("  {}: {}", record.name, doubt.fact));
         }
-        lines.push(format!("  {subject}: {}", question.problem));
-        lines.push(format!("    {}", question.how_to_answer));
+    }
+    for unowned in ledger.unowned.iter().filter(|one| one.is_reported) {
+        lines.push(format!("  {}: {}", unowned.file, unowned.source));
+    }
+    if !lines.is_empty() {
+        let heading = "When you grade, the run asks about any of these that can change a grade:";
+        lines.splice(0..0, [String::new(), heading.to_string()]);
     }
     to_terminal_lines(&lines)
 }

@@ -55,11 +55,7 @@ pub struct Commit {
     pub is_checked_out: bool,
     /// Whether the commit is missing from the history of the clone's current branch.
     pub is_on_other_branch: bool,
-    /// Whether the commit has several parents.
-    pub is_merge: bool,
-    /// If the current branch got the commit through a merge, the time of its next merge. The one
-    /// that brought this commit can be no earlier.
-    pub merge_time: Option<Timestamp>,
+    pub parent_authors: Vec<String>,
 }
 
 impl Commit {
@@ -80,15 +76,6 @@ impl Commit {
             Some(String::from_utf8_lossy(&output).into_owned())
         };
         let current_log = read_log(&[])?;
-        let main_line = read_log(&["--first-parent"])?;
-        let read_merge_time = |line: &str| {
-            let fields = Vec::from_iter(line.split('\t'));
-            let seconds = fields
-                .get(1)
-                .filter(|_| fields.get(3).is_some_and(|parents| parents.contains(' ')))?;
-            Timestamp::from_second(seconds.parse().ok()?).ok()
-        };
-        let merge_times = Vec::from_iter(main_line.lines().filter_map(read_merge_time));
         let full_log = read_log(&["--branches", "--remotes=origin", "--tags"]);
         let shallow = fs::read_to_string(git_dir.join("shallow")).unwrap_or_default();
         let mut commits: Vec<Commit> = Vec::new();
@@ -98,7 +85,9 @@ impl Commit {
                 return None;
             };
             let mut ancestor_flags = vec![false; commits.len()];
+            let mut parent_authors = Vec::new();
             for parent in commits.iter().filter(|one| parents.contains(&one.hash)) {
+                parent_authors.push(parent.author.clone());
                 ancestor_flags[parent.index_in_list()] = true;
                 for (own, inherited) in ancestor_flags.iter_mut().zip(&parent.ancestor_flags) {
                     *own |= inherited;
@@ -106,9 +95,6 @@ impl Commit {
             }
             let time = Timestamp::from_second(seconds.parse().ok()?).ok()?;
             let is_on_other_branch = !current_log.contains(hash);
-            let was_merged =
-                !is_on_other_branch && !main_line.lines().any(|one| one.starts_with(hash));
-            let merge_time = merge_times.iter().find(|merge_time| **merge_time >= time);
             commits.push(Commit {
                 git_dir: git_dir.clone(),
                 hash: hash.to_string(),
@@ -119,11 +105,14 @@ impl Commit {
                 is_shallow_boundary: shallow.contains(hash),
                 is_checked_out: false,
                 is_on_other_branch,
-                is_merge: parents.contains(' '),
-                merge_time: merge_time.copied().filter(|_| was_merged),
+                parent_authors,
             });
         }
         Some(commits)
+    }
+
+    pub fn is_merge(&self) -> bool {
+        self.parent_authors.len() > 1
     }
 
     fn index_in_list(&self) -> usize {

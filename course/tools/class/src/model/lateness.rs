@@ -70,6 +70,7 @@ impl LatenessFinding {
 }
 
 /// What a roster says about the lateness of a student's last upload.
+#[derive(Clone, Copy)]
 pub struct StatedLateness {
     pub days: u32,
     pub time: Option<Timestamp>,
@@ -87,10 +88,6 @@ pub struct TimeLimits {
 }
 
 impl TimeLimits {
-    pub fn has_deadline(self) -> bool {
-        self.deadline_unix_seconds.is_some()
-    }
-
     /// Returns whether any of these limits is later than that of `other`.
     pub fn allows_more_than(self, other: TimeLimits) -> bool {
         self.has_later_deadline_than(other)
@@ -98,7 +95,7 @@ impl TimeLimits {
     }
 
     /// Returns whether the first late day starts later than it does under `other`.
-    pub fn has_later_deadline_than(self, other: TimeLimits) -> bool {
+    fn has_later_deadline_than(self, other: TimeLimits) -> bool {
         let deadlines = self.deadline_unix_seconds.zip(other.deadline_unix_seconds);
         deadlines.is_some_and(|(own, other)| own > other)
             || self.grace_minutes > other.grace_minutes
@@ -156,6 +153,11 @@ impl LatePolicy {
     /// Returns how many days `time` is after `deadline`, allowing for the grace period.
     pub fn days_late(&self, time: Timestamp, deadline: &ZonedDateTime) -> u32 {
         days_late(time.checked_sub(self.grace).unwrap_or(time), deadline)
+    }
+
+    /// Returns how many days `time` is after the class's deadline, if both are known.
+    pub fn days_after_due(&self, time: Option<Timestamp>) -> Option<u32> {
+        Some(self.days_late(time?, self.deadline.as_ref()?))
     }
 
     /// Returns how many days late a submission is if it misses the deadline by `seconds`.

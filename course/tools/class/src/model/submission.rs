@@ -2,9 +2,9 @@
 //! about it.
 
 use crate::model::git::Commit;
-use crate::model::identifier::Author;
+use crate::model::identifier::{Author, Kind};
 use crate::model::lateness::LatenessFinding;
-use crate::model::lms::CourseSystem;
+use crate::model::lms::{self, CourseSystem};
 use grade::lab::Lab;
 use handin::Solution;
 use jiff::Timestamp;
@@ -198,6 +198,17 @@ impl Submission {
 
     pub fn is_missing(&self) -> bool {
         self.missing_because.is_some()
+    }
+
+    /// Returns whether the upload is missing, and the results folder has no copy of its solution.
+    pub fn is_lost(&self) -> bool {
+        self.is_missing() && self.kept_contents.solution().is_none()
+    }
+
+    /// Returns whether the upload is in the folder that Moodle shares among all students without a
+    /// group. In every language, that is the only folder without a number.
+    pub fn is_from_default_group(&self) -> bool {
+        *self.system == lms::MOODLE && self.authors.iter().any(|one| one.get(Kind::Id).is_none())
     }
 
     pub fn is_marked_late(&self) -> bool {

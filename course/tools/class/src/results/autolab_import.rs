@@ -5,7 +5,6 @@
 //! submission's late penalty to their sum. For a student without a submission, it creates one that
 //! is on time. There is no cell for an adjustment, an extension or a comment.
 
-use crate::grading::given_grades::is_same_score;
 use crate::grading::grades::{Grade, Status, round};
 use crate::import::autolab_export::{
     AutolabGradeExport, autolab_account_email, find_latest_autolab_submission,
@@ -13,6 +12,7 @@ use crate::import::autolab_export::{
 use crate::import::autolab_problems::AutolabProblems;
 use crate::ledger::attempt::Attempt;
 use crate::ledger::corrections::ClassData;
+use crate::ledger::recorded_lateness::AutolabFormula;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::Lateness;
@@ -29,7 +29,7 @@ const MAX_ROUNDING_ERROR: f64 = 1e-4;
 /// A warning about one student's grade, which the instructor should read before importing the
 /// grades into Autolab.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ImportCaveat {
+enum ImportCaveat {
     NoScores,
     ScoresIncludeAdjustment,
     ScoresCompensateForLatePenalty,
@@ -51,7 +51,7 @@ impl ImportCaveat {
                 "A late penalty in Autolab also scales the adjustment"
             }
             ImportCaveat::GradedVersionIsNotLatest => {
-                "Autolab gives the scores to its latest submission, which is not the graded one"
+                "Autolab applies the late penalty of its latest submission, not of the graded one"
             }
         }
     }
@@ -125,28 +125,32 @@ impl<'a> AutolabImport<'a> {
         !self.problems.missing_from_assessment().is_empty()
     }
 
-    /// Returns whether the grade export shows that importing a student's `row` changes nothing.
+    /// Returns whether the grade export shows that importing a student's `row` changes no total.
     pub fn is_in_export(&self, student: usize, record: &StudentRecord, row: &Row) -> bool {
         let Some(export) = self.export else {
             return false;
         };
         // If the export is older than an upload, its scores belong to another submission.
-        let is_current = record.attempts.first().is_some_and(|newest| {
+        let mut attempts = record.attempts.iter();
+        let newest = attempts.find(|one| autolab_account_email(&one.submission).is_some());
+        let is_current = newest.is_none_or(|newest| {
             let time = export.submission_time(student);
             time.is_ok_and(|time| newest.submission.timestamp() == Some(time))
         });
-        let is_unchanged = |(problem, cell): (&String, &String)| match parse_number(cell) {
-            Some(new) => export.score(student, problem) == Some(new),
-            None => true,
-        };
+        let mut change = 0.0;
+        for (problem, cell) in self.problems.all.iter().zip(&row[1..]) {
+            match (parse_number(cell), export.score(student, problem)) {
+                (Some(new), Some(old)) => change += new - old,
+                (Some(_), None) => return false,
+                (None, _) => {}
+            }
+        }
         let has_same_type = match row.get(1 + self.problems.all.len()).map(String::as_str) {
             Some("excused") => export.is_excused(student),
             Some(_) => !export.is_zeroed(student),
             None => true,
         };
-        (is_current || record.attempts.is_empty())
-            && has_same_type
-            && self.problems.all.iter().zip(&row[1..]).all(is_unchanged)
+        is_current && has_same_type && change.abs() < MAX_ROUNDING_ERROR
     }
 
     /// Returns the names of the students for whom importing the `rows` creates a submission.
@@ -184,7 +188,7 @@ impl<'a> AutolabImport<'a> {
             notes.push("It has unscaled points, to which Autolab applies its late penalty.".into());
             if self.data.policy.has_late_penalty {
                 notes.push(format!(
-                    "It assumes the same deadline there, {}% a day, and no grace days.",
+                    "It assumes that Autolab deducts {}% a day.",
                     self.data.policy.percent_per_day
                 ));
             }
@@ -215,7 +219,7 @@ impl<'a> AutolabImport<'a> {
 
     /// Returns a student's row of the import file, or `None` if there is nothing to import for that
     /// student. Adds any warnings about the student to `caveats`.
-    pub fn build_row(
+    fn build_row(
         &self,
         student: usize,
         record: &StudentRecord,
@@ -230,7 +234,9 @@ impl<'a> AutolabImport<'a> {
         };
         let email = find_email(record);
         let mut scores = None;
-        if grade.status == Status::Graded {
+        if grade.overridden_points.is_some() {
+            scores = self.complete_exported_scores(student, grade);
+        } else if grade.status == Status::Graded {
             if let Some(email) = &email {
                 let target = self.find_target_submission(student, record, email);
                 scores = self.compute_scores(record, grade, &target, caveats);
@@ -250,6 +256,17 @@ impl<'a> AutolabImport<'a> {
         Some(row)
     }
 
+    /// Returns Autolab's own scores, and ours for the problems that have none there.
+    fn complete_exported_scores(&self, student: usize, grade: &Grade) -> Option<Vec<f64>> {
+        let export = self.export.filter(|export| !export.is_zeroed(student))?;
+        let scores = self.problems.graded.iter().zip(self.test_scores(grade)?);
+        Some(
+            scores
+                .map(|(problem, ours)| export.score(student, problem).unwrap_or(ours))
+                .collect(),
+        )
+    }
+
     fn find_target_submission<'r>(
         &self,
         student: usize,
@@ -267,81 +284,6 @@ impl<'a> AutolabImport<'a> {
         attempt.map_or(TargetSubmission::NotInLedger, TargetSubmission::Attempt)
     }
 
-    /// Returns a phrase if Autolab's total would not be the student's `grade` after the import.
-    pub fn find_obstacle(
-        &self,
-        student: usize,
-        record: &StudentRecord,
-        grade: &Grade,
-    ) -> Option<String> {
-        let points = grade.points.filter(|_| !self.lacks_problems())?;
-        let is_zeroed = self.export.is_some_and(|e| e.is_zeroed(student));
-        if is_zeroed && points > 0.0 && record.corrections.excused.is_none() {
-            return Some("the student is zeroed in Autolab, so the scores would not count".into());
-        }
-        let Some(email) = find_email(record) else {
-            return Some("Autolab cannot import them without a usable email address".into());
-        };
-        let target = self.find_target_submission(student, record, &email);
-        let exported = self
-            .export
-            .and_then(|e| e.points_before_and_after_penalty(student));
-        if self
-            .compute_scores(record, grade, &target, &mut Vec::new())
-            .is_none()
-        {
-            let is_entered = exported.is_some_and(|(_, total)| is_same_score(total, points));
-            let phrase = "Autolab cannot import them, because its late penalty is unknown or total";
-            return (!is_entered).then(|| phrase.to_string());
-        }
-        let TargetSubmission::Attempt(latest) = target else {
-            return None;
-        };
-        let policy = self.data.policy;
-        let lateness = latest.late_finding.lateness;
-        if !policy.has_late_penalty {
-            let graded = record.graded_attempt()?;
-            let is_penalized = match exported {
-                Some((sum, total)) if sum > 0.0 => total < sum,
-                Some(_) => lateness != Lateness::ON_TIME,
-                None => lateness.is_late(),
-            };
-            let has_same_penalty = graded.upload_id == latest.upload_id
-                || matches!(lateness, Lateness::Days(_))
-                    && graded.late_finding.lateness == lateness;
-            return (is_penalized && !has_same_penalty)
-                .then(|| format!("Autolab would apply any late penalty of {}", latest.file));
-        }
-        // The export lists no extensions or tweaks, so its total is the only sign of one.
-        let time = self.export?.submission_time(student).ok();
-        let time = time.filter(|&time| latest.submission.timestamp() == Some(time))?;
-        let (sum, total) = exported?;
-        let Lateness::Days(days) = lateness else {
-            return None;
-        };
-        let expected = round(sum * kept_fraction(days, policy.percent_per_day));
-        if !is_same_score(total, expected) {
-            return Some(format!(
-                "Autolab's total is {total} instead of {expected} for an upload that is \
-                 {lateness}, which suggests an extension or a tweak on one side only"
-            ));
-        }
-        let is_compensated = days > 0 && record.graded_attempt()?.upload_id != latest.upload_id;
-        let graded_problems = self.problems.graded.iter();
-        let test_sum: f64 = graded_problems
-            .filter_map(|name| self.export?.score(student, name))
-            .sum();
-        if is_compensated && !is_same_score(sum, test_sum) {
-            return Some(format!(
-                "Autolab's other problems keep the penalty of {}",
-                latest.file
-            ));
-        }
-        let is_corrected = days != policy.days_late(time, policy.deadline.as_ref()?);
-        ((is_corrected || is_compensated) && sum == 0.0 && points > 0.0)
-            .then(|| format!("nothing shows that Autolab also counts the upload as {lateness}"))
-    }
-
     /// Returns the score to import for each graded problem.
     ///
     /// Without `--late-rule`, the scores add up to the student's points. With it, those points
@@ -357,10 +299,19 @@ impl<'a> AutolabImport<'a> {
         let mut scores = self.test_scores(grade)?;
         let points = grade.points?;
         let has_late_penalty = self.data.policy.has_late_penalty;
-        let total = if has_late_penalty {
-            total_before_penalty(points, target.lateness(), self.data.policy.percent_per_day)?
+        let formula = record.autolab.unwrap_or(AutolabFormula {
+            lateness: target.lateness(),
+            tweak: 0.0,
+        });
+        let test_total: f64 = scores.iter().sum();
+        // A tweak may take all points, and the scores under it stay.
+        let is_tweaked_to_zero = points == 0.0
+            && formula.tweak < 0.0
+            && formula.total(test_total, self.data.policy)? <= 0.0;
+        let total = if is_tweaked_to_zero {
+            test_total
         } else {
-            points
+            formula.sum_for_total(points, self.data.policy)?
         };
         if let TargetSubmission::Attempt(latest) = target
             && record
@@ -370,8 +321,7 @@ impl<'a> AutolabImport<'a> {
             caveats.push(ImportCaveat::GradedVersionIsNotLatest);
         }
 
-        let test_total: f64 = scores.iter().sum();
-        let adjustment = record.corrections.adjustment.as_ref().map(|one| one.value);
+        let adjustment = record.adjustment();
         if adjustment.is_some() {
             caveats.push(ImportCaveat::ScoresIncludeAdjustment);
             if !has_late_penalty && target.lateness() != Lateness::ON_TIME {
@@ -422,24 +372,6 @@ fn find_email(record: &StudentRecord) -> Option<String> {
     let email = accounts.next().or(record.emails.first().cloned())?;
     // Escaping would change the address, so skip one that a spreadsheet would run as a formula.
     (escape_formula(&email) == email).then_some(email)
-}
-
-/// Returns the sum that the imported scores must have, so that `points` remain after Autolab
-/// applies its late penalty. Returns `None` if the penalty is unknown or takes all points.
-fn total_before_penalty(points: f64, lateness: Lateness, percent_per_day: f64) -> Option<f64> {
-    if points == 0.0 {
-        return Some(0.0);
-    }
-    let Lateness::Days(days) = lateness else {
-        return None;
-    };
-    let kept = kept_fraction(days, percent_per_day);
-    (kept > 0.0).then(|| points / kept)
-}
-
-/// Returns the fraction of its points that Autolab leaves a submission that is `days` late.
-fn kept_fraction(days: u32, percent_per_day: f64) -> f64 {
-    (100.0 - percent_per_day * f64::from(days)).max(0.0) / 100.0
 }
 
 /// Adds `change` to the last score. If a negative `change` is larger than that score, the remainder

@@ -1,7 +1,6 @@
 //! The results folder, which holds the settings, the corrections and the stored test results.
 
 use crate::grading::given_grades::{GivenGrade, GivenGrades};
-use crate::grading::premises::Premises;
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::journal::{JOURNAL_FILE, Journal};
 use crate::results::edits;
@@ -45,9 +44,6 @@ pub const REPLACED_IMPORTS_DIR: &str = "replaced-imports";
 
 /// The file with the last grade that each student was given.
 const GIVEN_GRADES_FILE: &str = "given-grades.json";
-
-/// The file with the facts that each student's corrections were written for.
-const PREMISES_FILE: &str = "premises.json";
 
 /// The file in which earlier releases stored each `--is FILE=STUDENT` option. These now go into
 /// `corrections.csv`.
@@ -171,14 +167,6 @@ impl ResultsFolder {
         self.write_state(GIVEN_GRADES_FILE, serde_json::to_string(&given.students)?)
     }
 
-    pub fn read_premises(&self) -> Result<BTreeMap<String, Premises>> {
-        Ok(self.read_json(PREMISES_FILE)?.unwrap_or_default())
-    }
-
-    pub fn save_premises(&self, premises: &BTreeMap<String, Premises>) -> Result<()> {
-        self.write_state(PREMISES_FILE, serde_json::to_string(premises)?)
-    }
-
     /// Reads a JSON file, or returns `None` if there is none.
     pub fn read_json<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
         let parsed = self.read(name)?.map(|bytes| serde_json::from_slice(&bytes));
@@ -254,7 +242,6 @@ impl ResultsFolder {
                 IMPORTS_DIR,
                 REPLACED_IMPORTS_DIR,
                 GIVEN_GRADES_FILE,
-                PREMISES_FILE,
                 RUBRIC_FILE,
             ];
             replaced.extend(names.map(String::from));

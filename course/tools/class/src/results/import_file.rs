@@ -37,7 +37,7 @@ impl ImportFile {
         if !fs::read(&path).is_ok_and(|csv| csv == self.csv) {
             path = numbered_path(last_number + 1);
         }
-        let path = Some(path).filter(|_| !self.students.is_empty());
+        let path = (!self.students.is_empty()).then_some(path);
         for (_, old) in current.iter().filter(|(_, old)| Some(old) != path.as_ref()) {
             fs::create_dir_all(&replaced_dir)
                 .and_then(|()| fs::rename(old, replaced_dir.join(file_name(old))))

@@ -1,7 +1,7 @@
 //! Keeps the tables, the report and the feedback in the results folder up to date.
 
-use crate::grading::grades::{Grade, GradingScheme};
-use crate::grading::review::{ImportEffect, Reviewer};
+use crate::grading::grades::{Grade, GradingScheme, Status};
+use crate::grading::review::Reviewer;
 use crate::grading::test_results::{TestResults, TestVersion};
 use crate::import::grade_book::{ExistingGrade, GradeBook};
 use crate::ledger::records::Ledger;
@@ -16,7 +16,6 @@ use crate::results::folder::{
 use crate::results::import_file::ImportFile;
 use crate::results::report::{Report, ReportInput};
 use crate::results::score_export;
-use crate::tables::reader::parse_number;
 use anyhow::Result;
 use handin::Solution;
 use jiff::ZonedDateTime;
@@ -30,6 +29,8 @@ pub struct OutputWriter<'a> {
     /// `None` if the class does not use Autolab.
     pub autolab: Option<AutolabImport<'a>>,
     pub reviewer: Reviewer<'a>,
+    /// The text of the open questions.
+    pub question_lines: Vec<String>,
     pub scheme: &'a GradingScheme,
     pub policy: &'a LatePolicy,
     /// The assignment's name, such as "Lab 3A".
@@ -46,18 +47,16 @@ impl OutputWriter<'_> {
     pub fn grade(&self, student: usize) -> Grade {
         let results = self.test_results[student].as_ref();
         let record = &self.ledger.records[student];
-        let mut grade = Grade::compute(record, results, self.scheme);
-        let find_in_grade_book = || self.grade_book?.find_obstacle(student, grade.scaled_grade?);
-        let import = ImportEffect {
-            score: self.score_to_import(student, &grade),
-            obstacle: match &self.autolab {
-                Some(autolab) => autolab.find_obstacle(student, record, &grade),
-                None => find_in_grade_book(),
-            },
-        };
         self.reviewer
-            .review(self.ledger, student, import, &mut grade);
-        grade
+            .review(self.ledger, record, results)
+            .unwrap_or_else(|_| {
+                let mut grade = Grade::compute(record, results, self.scheme);
+                // The next round records the obstacle in the ledger.
+                if grade.status == Status::Graded {
+                    grade.withhold();
+                }
+                grade
+            })
     }
 
     /// Returns the part of a student's feedback that is about the tests.
@@ -103,6 +102,7 @@ impl OutputWriter<'_> {
         }
         let report = Report::new(&ReportInput {
             title: &title,
+            question_lines: &self.question_lines,
             grades: &grades,
             ledger: self.ledger,
             solutions: self.solutions,
@@ -161,11 +161,10 @@ impl OutputWriter<'_> {
         ]
     }
 
-    /// Returns the grades that are not in doubt, and that the course system may lack. Returns
+    /// Returns the grades that the course system may lack. Returns
     /// `None` if there is no course system to import them into.
     pub fn build_import_file(&self, grades: &[Grade]) -> Result<Option<ImportFile>> {
         let mut students = Vec::from_iter(0..grades.len());
-        students.retain(|&student| !grades[student].is_questioned());
         // If a grade changes back, a grade book from before the last import seems to have it.
         let given = self.reviewer.given;
         let is_uncertain =
@@ -194,6 +193,9 @@ impl OutputWriter<'_> {
             grade
                 .is_some_and(|grade| is_uncertain(student) || grade != book.existing_grade(student))
         });
+        students.retain(|&student| {
+            grades[student].overridden_points.is_none() && !book.is_locked(student)
+        });
         let mut values = vec![None; grades.len()];
         for &student in &students {
             values[student] = grades[student].scaled_grade;
@@ -203,20 +205,6 @@ impl OutputWriter<'_> {
             csv: book.to_partial_csv(&self.assignment, self.scheme.new_column_maximum, &values)?,
             students,
         }))
-    }
-
-    /// Returns the score that the grade book has once the student's `grade` is imported. For
-    /// Autolab, that is the sum before its late penalty.
-    pub fn score_to_import(&self, student: usize, grade: &Grade) -> Option<f64> {
-        if self.reviewer.given.autolab_export().is_none() {
-            return grade.scaled_grade;
-        }
-        let record = &self.ledger.records[student];
-        let row = self
-            .autolab
-            .as_ref()?
-            .build_row(student, record, grade, &mut Vec::new())?;
-        Some(row.iter().filter_map(|cell| parse_number(cell)).sum())
     }
 
     /// Returns a sentence that tells the instructor which file and column to import into the course
@@ -248,7 +236,10 @@ impl OutputWriter<'_> {
         self.results
             .write_output(MOODLE_FEEDBACK_FILE, archive.bytes)?;
         let path = self.results.path.join(MOODLE_FEEDBACK_FILE);
-        let mut notes = vec![format!("Feedback for Moodle: {}", path.display())];
+        let mut notes = vec![
+            format!("Feedback for Moodle: {}", path.display()),
+            "  Upload it after the grades, or Moodle skips them.".to_string(),
+        ];
         if !archive.missing_students.is_empty() {
             let names = abbreviate_names(&archive.missing_students);
             notes.push(format!(
@@ -277,7 +268,7 @@ impl OutputWriter<'_> {
         let column = book.describe_column(&self.assignment);
         lines.push(format!("  The grades are in {column}."));
         if self.autolab.is_some() {
-            lines.push("  Autolab cannot import it.".to_string());
+            lines.push("  It is for your records. The file for Autolab is below.".to_string());
         }
         lines.extend(self.scheme.describe_scale_mismatch(book));
         lines

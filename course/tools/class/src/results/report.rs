@@ -5,7 +5,7 @@ use crate::grading::failure_summary::{FailureCause, find_diagnosis};
 use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, Status, round};
 use crate::ledger::attempt::Decision;
 use crate::ledger::corrections_table::CORRECTIONS_FILE;
-use crate::ledger::records::{Ledger, StudentRecord};
+use crate::ledger::records::Ledger;
 use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::results::folder::feedback_file_name;
@@ -31,6 +31,8 @@ const PAGE_TEMPLATE: &str = include_str!("report.html");
 /// The data for a report. `grades` and `solutions` have one entry for each record in the ledger.
 pub struct ReportInput<'a> {
     pub title: &'a str,
+    /// The text of the open questions.
+    pub question_lines: &'a [String],
     pub grades: &'a [Grade],
     pub ledger: &'a Ledger,
     pub solutions: &'a [Option<Solution>],
@@ -73,6 +75,8 @@ struct Section {
 }
 
 enum Cell {
+    /// Lines that keep their indentation.
+    Lines(Vec<String>),
     Text(String),
     /// A word or a number that must stay on one line.
     NoWrapText(String),
@@ -94,9 +98,9 @@ impl Report {
         points.sort_by(f64::total_cmp);
         let summary = summarize(&points, grades.len(), scheme);
         let mut sections = vec![
-            open_questions(ledger),
-            doubtful_grades(grades, ledger),
+            open_questions(input.question_lines),
             ignored_edits_section(input),
+            notes_section(input),
             needs_review_section(grades, input.resemblances),
             overview_section(input, &summary),
             score_distribution(&points, scheme),
@@ -118,6 +122,7 @@ impl Report {
     pub fn to_text(&self) -> String {
         let format_cell = |cell: &Cell| match cell {
             Cell::Text(text) | Cell::NoWrapText(text) | Cell::StudentLink(text) => text.clone(),
+            Cell::Lines(lines) => lines.join(" "),
             Cell::CountWithBar(count) => {
                 format!("{count:>3} {}", "#".repeat(MAX_BAR_CHARS.min(*count)))
             }
@@ -169,6 +174,10 @@ impl Report {
     fn cell_html(&self, cell: &Cell) -> String {
         match cell {
             Cell::Text(text) => format!("<td>{}", escape_html(text)),
+            Cell::Lines(lines) => {
+                let escaped = Vec::from_iter(lines.iter().map(|line| escape_html(line)));
+                format!("<td><pre>{}</pre>", escaped.join("\n"))
+            }
             Cell::NoWrapText(text) => format!("<td class=label>{}", escape_html(text)),
             Cell::StudentLink(name) => {
                 let url = percent_encode(&feedback_file_name(name));
@@ -196,70 +205,61 @@ fn summarize(points: &[f64], student_count: usize, scheme: &GradingScheme) -> St
     summary
 }
 
-fn open_questions(ledger: &Ledger) -> Section {
-    let rows = ledger.questions().into_iter().map(|(subject, question)| {
-        let texts = [subject, &question.problem, &question.how_to_answer];
-        texts.map(|text| Cell::Text(text.to_string())).into()
-    });
+fn open_questions(lines: &[String]) -> Section {
+    let questions = lines
+        .split(String::is_empty)
+        .filter(|lines| !lines.is_empty());
     Section {
         title: "Open questions",
-        introduction: "These have no grade until you answer, and run the command again.".into(),
-        columns: &["student or file", "question", "how to answer"],
-        rows: rows.collect(),
+        introduction: format!(
+            "Add one answer to each at the end of {CORRECTIONS_FILE}, and run again."
+        ),
+        rows: questions
+            .map(|lines| vec![Cell::Lines(lines.to_vec())])
+            .collect(),
         is_urgent: true,
         is_html_only: true,
+        ..Section::default()
     }
 }
 
-fn doubtful_grades(grades: &[Grade], ledger: &Ledger) -> Section {
-    let rows = grades.iter().filter_map(|grade| {
-        let name = Cell::StudentLink(grade.student.clone());
-        Some(vec![name, Cell::Text(grade.doubt.clone()?.text)])
-    });
+fn notes_section(input: &ReportInput<'_>) -> Section {
+    let mut rows = Vec::new();
+    let mut add = |subject: &str, note: &str| {
+        rows.push(vec![Cell::Text(subject.into()), Cell::Text(note.into())])
+    };
+    let mut attempts = input
+        .ledger
+        .records
+        .iter()
+        .flat_map(|record| &record.attempts);
+    if input.policy.is_zone_assumed
+        && input.policy.deadline.is_some()
+        && attempts
+            .any(|one| one.submission.time.is_some() && !one.submission.system.has_local_times)
+    {
+        add(
+            "The class",
+            "the deadline is in this machine's zone unless you pass --time-zone",
+        );
+    }
+    for grade in input.grades {
+        for note in &grade.notes {
+            add(&grade.student, note);
+        }
+    }
+    for unowned in input.ledger.unowned.iter().filter(|one| one.is_reported) {
+        add(
+            &unowned.file,
+            &format!("it counts for nobody, because {}", unowned.source),
+        );
+    }
     Section {
-        title: "Doubtful grades",
-        introduction: explain_how_to_resolve_doubts(grades, ledger).join(" "),
-        columns: &["student", "why"],
-        rows: rows.collect(),
-        is_urgent: true,
-        is_html_only: true,
+        title: "Notes",
+        columns: &["about", "note"],
+        rows,
+        ..Section::default()
     }
-}
-
-/// Returns the lines that list the doubtful grades for the instructor, if there are any.
-pub fn format_doubts(grades: &[Grade], ledger: &Ledger) -> Vec<String> {
-    let describe = |grade: &Grade| {
-        Some(format!(
-            "  {}: {}",
-            grade.student,
-            grade.doubt.as_ref()?.text
-        ))
-    };
-    let mut lines: Vec<String> = grades.iter().filter_map(describe).collect();
-    if !lines.is_empty() {
-        let heading = "These grades are doubtful:";
-        lines.splice(0..0, [String::new(), heading.to_string()]);
-        lines.extend(explain_how_to_resolve_doubts(grades, ledger));
-    }
-    lines
-}
-
-fn explain_how_to_resolve_doubts(grades: &[Grade], ledger: &Ledger) -> Vec<String> {
-    let mut lines = vec![
-        format!("If the points are right, add a line to {CORRECTIONS_FILE} with the student under"),
-        "\"student\" and the points under \"confirmed\", or 0 for no submission or an excuse."
-            .into(),
-        "Otherwise, add an \"adjustment\" or another correction, or change the course system."
-            .into(),
-        "See \"Doubtful grades\" in course/docs/class.md.".into(),
-    ];
-    let may_need_rule = |(grade, record): (&Grade, &StudentRecord)| {
-        grade.doubt.is_some() && record.rule.is_none() && record.attempts.len() > 1
-    };
-    if grades.iter().zip(&ledger.records).any(may_need_rule) {
-        lines.push("If earlier uploads never count, pass --attempt latest.".into());
-    }
-    lines
 }
 
 fn ignored_edits_section(input: &ReportInput<'_>) -> Section {

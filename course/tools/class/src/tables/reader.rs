@@ -44,7 +44,7 @@ pub fn parse_table(bytes: &[u8], score: impl Fn(&[Row]) -> usize) -> Result<Tabl
         parse_workbook(bytes)?
     } else {
         let text = decode(bytes)?;
-        let separators = [b',', b';', b'\t', b'|'];
+        let separators = *b",;\t|";
         separators.map(|one| parse_csv(&text, one)).into()
     };
     let last_first = candidates.into_iter().rev();
@@ -72,8 +72,8 @@ pub fn cell(row: &[String], column: usize) -> &str {
 /// Decodes UTF-8 or UTF-16, and keeps any byte-order mark.
 fn decode(bytes: &[u8]) -> Result<String> {
     let decode_utf16 = |to_unit: fn([u8; 2]) -> u16| {
-        let pairs = bytes.chunks_exact(2);
-        let units: Vec<u16> = pairs.map(|pair| to_unit([pair[0], pair[1]])).collect();
+        let (pairs, _) = bytes.as_chunks::<2>();
+        let units: Vec<u16> = pairs.iter().copied().map(to_unit).collect();
         String::from_utf16(&units).ok()
     };
     // In UTF-16 without a byte-order mark, every other byte of ASCII text is zero.

@@ -63,7 +63,7 @@ fn owner_counts_and_days_late_each_say_one_thing() {
     for (owner, points) in [("Anna Bell", ["2", ""]), ("nobody", ["", ""])] {
         let class = class_with_two_versions();
         class.append_correction(&[("file", FIRST_UPLOAD), ("owner", owner)]);
-        class.run_confirming(&[], "Ben Cole: no submission, but");
+        class.run(&[]).unwrap();
         assert_eq!(class.points(), points, "{owner}");
     }
 
@@ -86,7 +86,10 @@ fn an_assigned_file_does_not_hide_a_later_upload() {
     class.submit("x/raft.rs", 5);
     class.run(&["--is", "x=bcole"]).unwrap();
     class.submit("bcole/raft.rs", 9);
-    assert_contains(&class.run_expecting_question(&[]), "but bcole is new");
+    assert_contains(
+        &class.run_expecting_question(&[]),
+        "If bcole counts, then Ben Cole gets 9",
+    );
 }
 
 #[test]
@@ -98,10 +101,7 @@ fn days_late_stay_with_their_upload() {
         // The line is new to the run that also sees the new upload.
         class.append_correction(&[subject, ("days late", "0")]);
         class.submit("bcole/raft.rs", 10);
-        assert_contains(
-            &class.run_expecting_question(&[]),
-            "line 2 was about another upload",
-        );
+        assert_contains(&class.run_expecting_question(&[]), "bcole is possibly late");
         class.append_correction(&[subject, ("days late", "1")]);
         class.run(&[]).unwrap();
         assert_eq!(class.points(), ["", "9"]);
@@ -167,7 +167,7 @@ fn an_extension_to_a_date_is_subtracted_from_corrected_days() {
     class.write_corrections("student,days late,extension\nbcole,3,2026-12-02 09:00\n");
     assert_contains(
         &class.run_expecting_question(&[]),
-        "a number of days under \"extension\"",
+        "If the extension leaves it 2 days late",
     );
 }
 
@@ -276,13 +276,12 @@ fn a_line_of_an_earlier_release_whose_effect_changed_raises_a_question() {
         if !keeps_its_grade {
             let output = class.run_expecting_question(&[]);
             assert_contains(&output, "an earlier release graded");
-            assert_contains(&output, "add the column \"counts\"");
+            assert_contains(&output, "header to: student,file,counts");
             class.write_corrections(format!(
                 "student,file,counts\n{line}\n,{SECOND_UPLOAD},yes\n"
             ));
         }
-        let has_lost_upload = line.starts_with("Anna");
-        assert_eq!(class.run(&[]).is_err(), has_lost_upload);
+        class.run(&[]).unwrap();
         assert_eq!(class.points().concat(), "2", "{line}");
     }
 }
@@ -326,27 +325,4 @@ fn a_folder_without_settings_names_the_options_that_it_needs() {
         .run(&[&LATE_RULE_ARGS[..], &["--out-of", "100"]].concat())
         .unwrap();
     assert_eq!(class.column("grades.csv", 2), ["", "80"]);
-}
-
-#[test]
-fn a_student_who_joins_the_roster_does_not_lose_an_upload_to_an_earlier_correction() {
-    for (line, answer) in [
-        (("counts", "no"), ("counts", "yes")),
-        (("student", "nobody"), ("counts", "yes")),
-        (("owner", "nobody"), ("owner", "bcole")),
-    ] {
-        let class = TestClass::new("Name,Login\nAnna Bell,abell\n");
-        class.submit("bcole/raft.rs", 5);
-        class.run_expecting_question(&[]);
-        class.append_correction(&[("file", "bcole"), line]);
-        class.run(&[]).unwrap();
-        class.write("roster.csv", TWO_STUDENT_ROSTER);
-        assert_contains(
-            &class.run_expecting_question(&[]),
-            "Ben Cole: no submission, but",
-        );
-        class.append_correction(&[("file", "bcole"), answer]);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), ["", "5"]);
-    }
 }

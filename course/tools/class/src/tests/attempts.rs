@@ -13,7 +13,7 @@ fn test_count(class: &TestClass) -> usize {
 }
 
 #[test]
-fn the_class_is_asked_once_which_attempt_counts() {
+fn one_rule_answers_every_question_about_which_attempt_counts() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     for (time, annas, bens) in [
         (ON_TIME, 6, 7),
@@ -24,10 +24,8 @@ fn the_class_is_asked_once_which_attempt_counts() {
         class.submit_to_blackboard("bcole", time, bens);
     }
     let output = class.run_expecting_question(&LATE_RULE_ARGS);
-    assert_eq!(output.matches("--attempt best").count(), 1, "{output}");
-    assert_contains(&output, "which affects 2 of the students");
+    assert_eq!(output.matches("pass --attempt").count(), 2, "{output}");
     assert_eq!(class.points(), ["", ""]);
-    assert_eq!(test_count(&class), 4, "testing went on after the question");
     for (rule, points) in [
         ("latest", ["4", "1.6"]),
         ("on-time", ["6", "7"]),
@@ -98,7 +96,7 @@ fn a_late_write_up_in_moodle_does_not_make_the_code_late() {
             assert_eq!(class.points(), ["10"]);
         } else {
             let output = class.run_expecting_question(&["--late-rule"]);
-            assert_contains(&output, "may be about another file");
+            assert_contains(&output, "which may not be the code");
         }
     }
 }
@@ -113,10 +111,7 @@ fn an_adjustment_stays_with_the_solution_that_it_was_written_for() {
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["5", ""]);
     class.submit_to_blackboard("abell", ONE_DAY_LATE, 10);
-    assert_contains(
-        &class.run_expecting_question(&[]),
-        "the graded solution is new",
-    );
+    assert_contains(&class.run_expecting_question(&[]), "was written before");
     class.append_correction(&[("student", "abell"), ("adjustment", "0")]);
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["9", ""]);

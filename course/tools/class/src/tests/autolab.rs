@@ -100,7 +100,7 @@ fn autolabs_totals_equal_the_grades_and_the_penalty_applies_once() {
         &[(PROBLEMS[0], 5.0), (PROBLEMS[1], 5.0)],
     );
     write_corrections(&class, "c,1\nd,-7.5\nf,2\nh,,,,2\n");
-    let output = class.run_confirming(&LATE_RULE_ARGS, "e Doe: 0 points");
+    let output = class.run(&LATE_RULE_ARGS).unwrap();
     assert_eq!(class.points(), ["10", "9", "9", "2.5", "0", "2", "", "8"]);
     let file = class.read_result("autolab.csv");
     autolab.import(&file);
@@ -216,49 +216,39 @@ fn the_time_belongs_to_the_highest_version() {
     assert!(!class.path("results/autolab.csv").exists());
 
     class.write_corrections("file,days late\na@x.edu_9_raft.rs,0\n");
-    let output = class.run_confirming(&["--attempt", "latest"], "nothing shows that Autolab");
+    let output = class.run(&["--attempt", "latest"]).unwrap();
     autolab.import(&class.read_result("autolab.csv"));
     assert_eq!(class.points(), ["5"]);
     assert_eq!(autolab.totals(), ["5"]);
-    assert_caveat(&output, "which is not the graded one", "a Doe");
+    assert_caveat(&output, "not of the graded one", "a Doe");
 }
 
 #[test]
-fn a_grade_that_autolab_would_not_end_up_with_is_a_question_until_it_is_explained() {
-    // Each case has a login, the seconds late, Autolab's total for 10 points, and a correction.
-    for (login, seconds, total, line, doubt) in [
-        (
-            "a",
-            11 * DAY - HOUR,
-            0,
-            "a,3",
-            "penalty is unknown or total",
-        ),
-        ("-a", -HOUR, 10, "", "usable email address"),
-        ("a", HOUR, 9, "a,,,1", "total is 9 instead of 10"),
-        ("a", -29, 9, "", "total is 9 instead of 10"),
-        ("a", -HOUR, 12, "", "total is 12 instead of 10"),
+fn autolabs_extensions_and_tweaks_count_once() {
+    // Autolab's total is for scores of 5 and 5.
+    for (seconds_late, total, correction, points, scores) in [
+        (-29, 9, "", "9", "5,5"),
+        (-HOUR, 0, "", "0", "5,5"),
+        (-HOUR, 12, "a,2", "12", "5,5"),
+        (-HOUR, 12, "a,-1", "11", "5,4"),
+        (4 * DAY + HOUR, 10, "", "10", "5,5"),
+        (DAY + HOUR, 9, "a,,,1", "9", "5,5"),
+        (DAY + HOUR, 8, "a,,,2", "10", "5,7.5"),
     ] {
-        let time = export_time(seconds);
-        let row = format!("{time},{login}@x.edu,{total},5,5,a,Doe,A,1\n");
+        let row = format!(
+            "{},a@x.edu,{total},5,5,a,Doe,A,1\n",
+            export_time(seconds_late)
+        );
         let class = TestClass::new(&(export_header(&PROBLEMS) + &row));
-        submit(&class, login, 1, [5.0, 5.0]);
-        write_corrections(&class, line);
-        assert_contains(&class.run_expecting_question(&LATE_RULE_ARGS), doubt);
-        let points = if total == 0 { "3" } else { "10" };
-        write_corrections(&class, &format!("{line}\na Doe,,,,,{points}"));
-        class.run(&[]).unwrap();
+        submit(&class, "a", 1, [5.0, 5.0]);
+        write_corrections(&class, correction);
+        class.run(&LATE_RULE_ARGS).unwrap();
         assert_eq!(class.points(), [points]);
+        assert_eq!(
+            class.read_result("autolab.csv"),
+            format!("a@x.edu,{scores}\n")
+        );
     }
-}
-
-#[test]
-fn an_extension_that_the_export_cannot_show_is_a_question() {
-    let (_, class) = create_assessment_and_class(&PROBLEMS, &[("a", Some(HOUR))]);
-    submit(&class, "a", 1, [5.0, 5.0]);
-    write_corrections(&class, "a,,,1");
-    let output = class.run_expecting_question(&LATE_RULE_ARGS);
-    assert_contains(&output, "Autolab also counts the upload as on time");
 }
 
 #[test]
@@ -267,8 +257,8 @@ fn an_earlier_version_does_not_get_the_latest_ones_penalty_in_silence() {
     submit(&class, "a", 1, [5.0, 5.0]);
     submit(&class, "a", 2, [5.0, 0.0]);
     let args = [&LATE_RULE_ARGS[..4], &["--attempt", "best"]].concat();
-    let output = class.run_expecting_question(&args);
-    assert_contains(&output, "any late penalty of a@x.edu_2_raft.rs");
+    let output = class.run(&args).unwrap();
+    assert_caveat(&output, "late penalty of its latest", "a Doe");
 }
 
 #[test]
@@ -288,11 +278,11 @@ fn the_export_is_read_with_its_offsets_grade_types_and_entities() {
         for login in ["a", "b", "c", "d"] {
             submit(&class, login, 1, [5.0, 5.0]);
         }
-        let output = class.run_expecting_question(&LATE_RULE_ARGS[..4]);
+        let output = class.run(&LATE_RULE_ARGS[..4]).unwrap();
         assert_eq!(class.days_late(), ["0", "1", "unknown", "0"]);
-        assert_eq!(class.points(), ["", "10", "10", ""]);
+        assert_eq!(class.points(), ["0", "10", "10", ""]);
         assert_contains(&class.read_result("ledger.csv"), "line 4 of the roster has");
-        assert_contains(&output, "Ann O'Brien: 10 points, but the student is zeroed");
+        assert_contains(&output, "Ann O'Brien  the student is zeroed");
     }
 }
 
@@ -300,9 +290,9 @@ fn the_export_is_read_with_its_offsets_grade_types_and_entities() {
 fn a_reassigned_file_does_not_give_its_scores_to_the_uploader() {
     let class = TestClass::new("Name,Login\nAnna Bell,abell\n");
     submit(&class, "other", 1, [5.0, 5.0]);
-    let output = class.run_expecting_question(&["--is", "other@x.edu_1_raft.rs=abell"]);
+    let output = class.run(&["--is", "other@x.edu_1_raft.rs=abell"]).unwrap();
     assert!(!class.path("results/autolab.csv").exists());
-    assert_contains(&output, "usable email address");
+    assert_caveat(&output, "enter them by hand", "Anna Bell");
 }
 
 /// The deadline is 23:59:59, but Autolab's form rounds it down to 23:59:00. Setting Autolab's "late
@@ -324,25 +314,6 @@ fn autolab_counts_the_same_days_late_except_in_one_second_of_each_day() {
             [1, 2, 3].map(|day| day * DAY - late_slack_seconds)
         );
     }
-}
-
-#[test]
-fn a_score_that_shows_an_extension_is_not_overwritten() {
-    let row = |login, days: i64, total| {
-        let time = export_time(days * DAY - HOUR);
-        format!("{time},{login}@x.edu,{total},5.0,5.0,{login},Doe,A,1\n")
-    };
-    let rows = row("a", 5, "10.0") + &row("b", 2, "8.0");
-    let class = TestClass::new(&(export_header(&PROBLEMS) + &rows));
-    submit(&class, "a", 1, [5.0, 5.0]);
-    submit(&class, "b", 1, [5.0, 5.0]);
-    let output = class.run_expecting_question(&LATE_RULE_ARGS);
-    assert_contains(&output, "suggests an extension");
-    assert_eq!(class.read_result("autolab.csv"), "b@x.edu,5,5\n");
-    write_corrections(&class, "a,,,5\n");
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["10", "8"]);
-    assert!(class.imports().is_empty(), "Autolab has these scores");
 }
 
 #[test]

@@ -17,17 +17,20 @@ fn a_later_assignment_replaces_an_earlier_one() {
     class.submit("abell/raft.rs", 5);
     class.submit("x/raft.rs", 1);
     assert_contains(&class.run(&[]).unwrap_err(), "Corrections needed");
-    class.run_confirming(&["--is", "x=Anna Bell"], "1 points, but abell earns 5");
+    let output = class.run_expecting_question(&["--is", "x=Anna Bell"]);
+    assert_contains(&output, "If abell counts, then Anna Bell gets 5");
+    class.confirm("abell", "1");
+    class.run(&[]).unwrap();
     assert_eq!(class.points(), ["1", ""]);
     let process = class.grader_process_line("Anna Bell");
 
-    class.run_confirming(&["--is", "x=Ben Cole"], "no longer the student's");
+    class.run(&["--is", "x=Ben Cole"]).unwrap();
     assert_eq!(class.points(), ["5", "1"]);
     assert_eq!(class.grader_process_line("Ben Cole"), process);
 
-    class.run_confirming(&["--is", "x=abell", "--is", "x=bcole"], "abell earns 5");
+    class.run(&["--is", "x=abell", "--is", "x=bcole"]).unwrap();
     assert_eq!(class.points(), ["1", "1"]);
-    class.run_confirming(&["--is", "x=nobody"], "an earlier run gave 1");
+    class.run(&["--is", "x=nobody"]).unwrap();
     assert_eq!(class.points(), ["5", ""]);
     assert!(!class.path("results/Ben Cole.txt").exists());
 }

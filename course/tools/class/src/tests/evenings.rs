@@ -3,7 +3,8 @@
 //! In an evening, the instructor lists the class, adds corrections and may grade. The instructor
 //! then downloads again, may list, adds more corrections, and grades. Every run must give each
 //! student the true grade or ask about that student. Once the instructor has answered the
-//! questions, every grade must be the true one.
+//! questions, every grade must be the true one. Each offered answer is also pasted, and must give
+//! the grade that it states.
 //!
 //! The settled grades must then survive a rerun after an update of the lab, another student's
 //! upload, a repeated upload and a write-up. The file to import must have the same grades. If the
@@ -16,6 +17,7 @@ mod instructor;
 mod world;
 
 use super::TestClass;
+use super::printed_questions::parse_questions;
 use crate::grading::test_results::Stage;
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::choice::sabotage;
@@ -27,12 +29,12 @@ use downloads::Downloader;
 use grade::Options;
 use grade::lab::Lab;
 use handin::Solution;
-use instructor::{Instructor, find_doubted_points};
+use instructor::Instructor;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Map, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::{env, fs, thread};
 use world::{DEADLINE, HOUR, Person, Policy, Team, Upload, UploadKind};
@@ -58,8 +60,8 @@ struct OutcomeCounts {
     questions: usize,
     /// The grades that were checked to stay the same after the evening was settled.
     unchanged_grades: usize,
-    /// The grades that were withheld for doubts. They are among the `questions`.
-    doubts: usize,
+    /// The offered answers that were pasted and checked.
+    answers: usize,
     /// The grades that a broken choice of attempts lowered, and that were withheld.
     caught_mistakes: usize,
 }
@@ -74,6 +76,8 @@ struct GradingSession<'a> {
     grader_args: Vec<String>,
     /// The output of all runs, for a failure message.
     transcript: String,
+    /// The questions whose answers have been pasted, so that a repeated one is skipped.
+    checked_questions: BTreeSet<String>,
 }
 
 impl Drop for GradingSession<'_> {
@@ -109,6 +113,7 @@ impl GradingSession<'_> {
             teams: Team::invent_class(system, &mut rng),
             counts,
             transcript: String::new(),
+            checked_questions: BTreeSet::new(),
         };
         let policy = Policy {
             percent_per_day: *[10, 10, 5, 40].choose(&mut rng).unwrap(),
@@ -131,9 +136,10 @@ impl GradingSession<'_> {
         let mut args = vec!["--roster", "@roster.csv", "--list"];
         args.extend(["--late-percent", &percent, "--late-days", &days]);
         args.extend(["--due", DEADLINE, "--time-zone", "UTC"]);
-        let (output, _) = session.run(&args);
+        session.run(&args);
         session.store_test_results(session.teams.iter().flat_map(|team| &team.uploads));
         if rng.random_bool(0.5) {
+            let output = session.grade();
             instructor.answer(&session.class, &mut session.teams, &output);
             session.run(&["--list"]);
         }
@@ -182,16 +188,10 @@ impl GradingSession<'_> {
     /// Grades each student's uploads in turn, whatever the rules say. The grades of earlier runs
     /// and the confirmations are put aside, so that only the uploads can reveal the mistake.
     fn check_broken_choices_are_doubted(&mut self) {
-        let names = [
-            "corrections.csv",
-            "journal.json",
-            "given-grades.json",
-            "premises.json",
-        ];
+        let names = ["corrections.csv", "journal.json", "given-grades.json"];
         let saved = names.map(|name| self.class.read_result(name));
         for position in 0..2 {
             self.class.write("results/given-grades.json", "{}");
-            self.class.write("results/premises.json", "{}");
             let mut lines = Vec::from_iter(saved[0].lines());
             lines.retain(|line| !line.ends_with('"'));
             self.class.write_corrections(lines.join("\n"));
@@ -206,7 +206,8 @@ impl GradingSession<'_> {
                 };
                 for member in &team.members {
                     assert!(!is_too_low(&all_points.next().unwrap()), "{member:?}");
-                    let is_caught = find_doubted_points(&output, member).is_some_and(is_too_low);
+                    let is_caught =
+                        output.contains(&format!("{}: another upload earns", member.name()));
                     self.counts.caught_mistakes += usize::from(is_caught);
                 }
             }
@@ -266,29 +267,10 @@ impl GradingSession<'_> {
         self.store_test_results(uploads.filter(|upload| upload.time > now));
         downloads.fetch_files(&self.class, &mut self.teams, now + 2 * HOUR);
         downloads.fetch_roster(&self.class, &mut self.teams, now + 2 * HOUR);
-        let (output, _) = self.run(&[]);
-        let has_days_late = |person: &Person| {
-            let is_member = |team: &&Team| team.members.iter().any(|one| one.id == person.id);
-            let team = self.teams.iter().find(is_member).unwrap();
-            team.uploads.iter().any(|one| one.days_late.is_some())
-        };
-        let people = self.teams.iter().flat_map(|team| &team.members);
-        for ((row, expected), person) in self
-            .class
-            .rows("scores.csv")
-            .iter()
-            .zip(expected)
-            .zip(people)
-        {
+        self.run(&[]);
+        for (points, expected) in self.class.points().into_iter().zip(expected) {
             if let Some(expected) = expected {
-                // Autolab applies the late penalty of the new upload to the old one's scores.
-                let is_about_import = row.last().unwrap().contains("Autolab");
-                // A copy may be less late than a correction made its original, or be the original.
-                let is_about_copy = row.last().unwrap().contains(" earns ")
-                    && (has_days_late(person) || downloads.hides_upload_order());
-                let doubted = find_doubted_points(&output, person)
-                    .filter(|_| is_about_import || is_about_copy);
-                assert_eq!(doubted.unwrap_or(&row[1]), expected);
+                assert_eq!(points, expected);
                 self.counts.unchanged_grades += 1;
             }
         }
@@ -394,13 +376,9 @@ impl GradingSession<'_> {
                 if score_row.last().unwrap().starts_with("needs a correction") {
                     assert_eq!(points, "", "{member:?} has a question and a grade");
                     self.counts.questions += 1;
-                    if let Some(doubted) = find_doubted_points(&output, member) {
-                        assert_eq!(doubted.parse().ok(), team.true_grade(), "{member:?}");
-                        // The review must accept a correct choice among downloaded uploads.
-                        let reason = score_row.last().unwrap();
-                        assert!(!reason.contains(" earns "), "{reason}");
-                        self.counts.doubts += 1;
-                    }
+                    // The review must accept a correct choice among downloaded uploads.
+                    let reason = score_row.last().unwrap();
+                    assert!(!reason.contains(" earns more"), "{reason}");
                     has_questions = true;
                 } else {
                     let truth = team.true_grade().map(|grade| grade.to_string());
@@ -413,6 +391,9 @@ impl GradingSession<'_> {
             }
         }
         assert_eq!(has_succeeded, !has_questions);
+        let mut questions = parse_questions(&output);
+        questions.retain(|question| self.checked_questions.insert(format!("{question:?}")));
+        self.counts.answers += self.class.check_answers(&output, &questions);
         output
     }
 }
@@ -434,9 +415,14 @@ fn every_run_ends_with_the_true_grades_or_with_a_question() {
     println!("{count} evenings: {counts:?}");
     // A program that always asked would never be wrong.
     if count >= DEFAULT_SESSION_COUNT {
-        let other_questions = counts.questions - counts.doubts;
-        assert!(other_questions * 4 < counts.grades, "{counts:?}");
-        assert!(counts.doubts * 8 < counts.grades, "{counts:?}");
+        assert!(counts.questions * 4 < counts.grades, "{counts:?}");
+        assert!(counts.answers > counts.questions, "{counts:?}");
         assert!(counts.caught_mistakes > 0, "{counts:?}");
     }
+}
+
+/// In this evening, a student repeats an upload that was too late, and its lateness is unknown.
+#[test]
+fn a_repeated_late_upload_raises_no_question() {
+    GradingSession::simulate(4677, &mut OutcomeCounts::default());
 }

@@ -1,4 +1,4 @@
-//! If the course system's own figure differs from ours in either direction, the run asks.
+//! The course system's own figures decide, and other signs become questions or notes.
 
 use super::uploads::{ON_TIME_UNIX_SECONDS, git, moodle_worksheet};
 use super::{LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains, create_git_history};
@@ -30,32 +30,12 @@ fn gradescope_class(roster: &str, totals: [f64; 2]) -> TestClass {
 }
 
 #[test]
-fn gradescopes_total_must_be_the_grade_unless_gradescope_has_no_late_penalty() {
-    for (totals, points) in [
-        ([90.0, 90.0], ["9", "9"]),
-        ([100.0, 100.0], ["", ""]),
-        ([100.0, 90.0], ["", "9"]),
-        ([70.0, 90.0], ["", "9"]),
-    ] {
-        let class = gradescope_class(TWO_STUDENT_ROSTER, totals);
-        assert_eq!(class.run(&LATE_RULE_ARGS).is_ok(), !points[0].is_empty());
-        assert_eq!(class.points(), points, "{totals:?}");
-    }
-    let class = gradescope_class(TWO_STUDENT_ROSTER, [100.0, 100.0]);
-    class.run_expecting_question(&LATE_RULE_ARGS);
-    class.confirm("Anna Bell", "9");
-    class.run(&[]).unwrap();
-}
-
-#[test]
-fn an_extension_that_only_gradescopes_lateness_shows_is_a_question() {
+fn an_extension_that_only_gradescopes_lateness_shows_counts() {
     let roster = "Name,Submission Time,Lateness (H:M:S)\n\
                   Anna Bell,2026-12-02 10:00:00 +0000,00:00:00\n\
                   Ben Cole,2026-12-02 10:00:00 +0000,10:01:00\n";
     let class = gradescope_class(roster, [100.0, 100.0]);
-    assert_contains(&class.run_expecting_question(&LATE_RULE_ARGS), "as on time");
-    class.append_correction(&[("student", "Anna Bell"), ("extension", "1")]);
-    class.run(&[]).unwrap();
+    class.run_expecting_note(&LATE_RULE_ARGS, "on time by the student's deadline");
     assert_eq!(class.points(), ["10", "9"]);
 }
 
@@ -67,60 +47,9 @@ fn an_extension_in_both_moodle_and_a_correction_is_not_subtracted_twice() {
         let class = TestClass::new(&moodle_worksheet(&status, time));
         class.submit("Ben Cole_2_assignsubmission_file/raft.rs", 10);
         class.write_corrections("student,extension\nBen Cole,2\n");
-        let doubt = "10 points, but the roster counts the last upload as 1 day late";
-        assert_contains(&class.run_expecting_question(&LATE_RULE_ARGS), doubt);
-        class.append_correction(&[("student", "Ben Cole"), ("extension", "0")]);
-        class.run(&[]).unwrap();
+        class.run(&LATE_RULE_ARGS).unwrap();
         assert_eq!(class.points(), ["9"]);
     }
-}
-
-#[test]
-fn days_late_for_a_copy_do_not_hide_the_upload_that_was_on_time() {
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
-    class.submit(ON_TIME_FILE, 10);
-    class.submit("bellanna_LATE_1_101_raft-1.rs", 10);
-    let class = class.after_listing(&["--late-rule", "--attempt", "latest"]);
-    class.append_correction(&[("student", "Anna Bell"), ("days late", "1")]);
-    let doubt = format!("9 points, but {ON_TIME_FILE} earns 10");
-    assert_contains(&class.run_expecting_question(&[]), &doubt);
-}
-
-#[test]
-fn days_late_are_a_question_once_canvas_drops_its_late_mark() {
-    let late_file = "bellanna_LATE_1_100_raft.rs";
-    for is_replaced in [false, true] {
-        let class = TestClass::new(TWO_STUDENT_ROSTER);
-        class.submit(late_file, 10);
-        let class = class.after_listing(&["--late-rule"]);
-        class.append_correction(&[("student", "Anna Bell"), ("days late", "1")]);
-        class.run(&[]).unwrap();
-        if is_replaced {
-            fs::remove_file(class.path("handins").join(late_file)).unwrap();
-        }
-        class.submit(ON_TIME_FILE, 10);
-        assert_contains(&class.run_expecting_question(&[]), "9 points, but");
-    }
-}
-
-#[test]
-fn days_late_do_not_explain_an_upload_without_a_solution() {
-    let class = TestClass::with_files(TWO_STUDENT_ROSTER, &["late/abell.tar"]);
-    class.write_corrections("student,days late\nabell,1\n");
-    let output = class.run_expecting_question(&["--late-rule"]);
-    assert_contains(&output, "no solution was found");
-}
-
-#[test]
-fn a_score_in_the_grade_book_without_a_submission_is_a_question() {
-    let class = TestClass::with_files("Name,Lab 2A\nanna,\nben,8\ncara,0\n", &["anna/raft.rs"]);
-    let output = class.run_expecting_question(&[]);
-    assert_contains(
-        &output,
-        "ben: no submission, but the grade book keeps the 8",
-    );
-    class.append_correction(&[("student", "ben"), ("adjustment", "8")]);
-    class.run(&[]).unwrap();
 }
 
 #[test]
@@ -149,7 +78,7 @@ fn work_on_a_branch_that_was_not_merged_is_a_question() {
         }
         let args = [&LATE_RULE_ARGS[..], &["--attempt", rule]].concat();
         let file = format!("lab-submissions/lab-red-team@{}", &hashes[1][..8]);
-        let doubt = format!("Ben: 5 points, but {file} on another branch could earn 10");
+        let doubt = format!("If {file} (on time) counts, then Anna gets 10; Ben gets 10");
         assert_contains(&class.run_expecting_question(&args), &doubt);
         class.append_correction(&[("file", &file), ("counts", "yes")]);
         class.run(&[]).unwrap();
@@ -158,8 +87,8 @@ fn work_on_a_branch_that_was_not_merged_is_a_question() {
 }
 
 #[test]
-fn a_gap_between_canvas_uploads_is_a_question_if_the_missing_one_could_count() {
-    for (rule, copy, days, is_doubtful) in [
+fn a_gap_between_canvas_uploads_gets_a_note_if_the_missing_one_could_count() {
+    for (rule, copy, days, has_note) in [
         ("best", 1, "2", false),
         ("best", 2, "2", true),
         ("on-time", 2, "2", true),
@@ -172,60 +101,11 @@ fn a_gap_between_canvas_uploads_is_a_question_if_the_missing_one_could_count() {
         class.submit(&late_file, 10);
         let class = class.after_listing(&["--late-rule", "--attempt", rule]);
         class.append_correction(&[("file", &late_file), ("days late", days)]);
-        assert_eq!(class.run(&[]).is_err(), is_doubtful, "{rule} {copy} {days}");
-    }
-}
-
-#[test]
-fn days_late_are_a_question_once_moodle_counts_fewer() {
-    let extension = " - Extension granted until: 3 December 2026 23:59";
-    for (notice, was_graded) in [(extension, false), ("", true)] {
-        let worksheet = |status| moodle_worksheet(&format!("Submitted{status}"), "2.12.2026 10:00");
-        let class = TestClass::new(&worksheet(" - 10 hours 1 min late"));
-        class.submit("Ben Cole_2_assignsubmission_file/raft.rs", 10);
-        let class = class.after_listing(&["--late-rule"]);
-        class.append_correction(&[("student", "Ben Cole"), ("days late", "1")]);
-        if was_graded {
-            class.run(&[]).unwrap();
-        }
-        class.write("roster.csv", worksheet(notice));
-        assert_contains(&class.run_expecting_question(&[]), "9 points, but");
-        class.append_correction(&[("student", "Ben Cole"), ("days late", "0")]);
-        class.run(&[]).unwrap();
-    }
-}
-
-#[test]
-fn an_extension_that_the_course_systems_days_may_allow_for_is_a_question() {
-    let worksheet = moodle_worksheet("Submitted - 10 hours 1 min late", "4.12.2026 10:00");
-    for (roster, file, days) in [
-        (&*worksheet, "Ben Cole_2_assignsubmission_file/raft.rs", ""),
-        (TWO_STUDENT_ROSTER, "coleben_LATE_2_100_raft.rs", "1"),
-    ] {
-        let class = TestClass::new(roster);
-        class.submit(file, 10);
-        class.write_corrections(format!(
-            "student,extension,days late\nBen Cole,2\nBen Cole,,{days}"
-        ));
-        assert_contains(
-            &class.run_expecting_question(&["--late-rule"]),
-            "counts twice",
+        assert_eq!(
+            class.run(&[]).unwrap().contains("an upload before"),
+            has_note,
+            "{rule} {copy} {days}"
         );
-    }
-}
-
-#[test]
-fn a_worksheet_whose_import_would_skip_the_student_is_a_question() {
-    for (row, doubt) in [
-        ("2,Ben Cole,Submitted,,10,No", "locked or overridden"),
-        ("77,Ben Cole,Submitted,,10,Yes", "another assignment's"),
-    ] {
-        let class = TestClass::new(&format!(
-            "Identifier,Full name,Status,Grade,Maximum grade,Grade can be changed\n\
-             Participant {row}"
-        ));
-        class.submit("Ben Cole_2_assignsubmission_file/raft.rs", 10);
-        assert_contains(&class.run_expecting_question(&[]), doubt);
     }
 }
 
@@ -258,8 +138,8 @@ fn an_extension_that_the_new_deadline_has_passed_changes_nothing() {
 }
 
 #[test]
-fn newer_code_that_the_grader_cannot_use_is_a_question() {
-    for (name, is_doubtful) in [
+fn newer_code_that_the_grader_cannot_use_gets_a_note() {
+    for (name, has_note) in [
         ("lab.rar", true),
         ("lab2-handin.tar", true),
         ("a.pdf", false),
@@ -270,7 +150,11 @@ fn newer_code_that_the_grader_cannot_use_is_a_question() {
             class.run(&["--attempt", rule]).unwrap();
             fs::remove_file(class.path("handins").join(ON_TIME_FILE)).unwrap();
             class.submit(&format!("bellanna_1_101_{name}"), 9);
-            assert_eq!(class.run(&[]).is_err(), is_doubtful, "{name} {rule}");
+            assert_eq!(
+                class.run(&[]).unwrap().contains("was not tested"),
+                has_note,
+                "{name} {rule}"
+            );
         }
     }
     let class = TestClass::with_files(TWO_STUDENT_ROSTER, &["abell/raft.rs", "final.7z"]);
@@ -283,41 +167,21 @@ fn newer_code_that_the_grader_cannot_use_is_a_question() {
 #[test]
 fn a_student_without_an_upload_is_a_question_if_the_group_has_one() {
     let roster = "Name,Group\nanna,Red\nben,Red\ncara,Red\n";
-    let class = TestClass::with_files(roster, &["anna/raft.rs"]);
+    let class = TestClass::new(roster);
+    class.submit("anna/raft.rs", 5);
     assert_contains(
         &class.run_expecting_question(&[]),
-        "group is graded on anna",
+        "partner anna earns more",
     );
-    class.submit("ben/raft.rs", 0);
-    class.run_confirming(&[], "cara: no submission");
 }
 
 #[test]
-fn an_extension_reopens_the_choice_of_an_upload() {
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
-    class.submit_to_blackboard("abell", "2026-12-01-10-00-00", 5);
-    class.submit_to_blackboard("abell", "2026-12-09-10-00-00", 10);
-    let class = class.after_listing(&LATE_RULE_ARGS);
-    let choice = [
-        ("file", "Lab_abell_attempt_2026-12-01-10-00-00_raft.rs"),
-        ("counts", "yes"),
-    ];
-    class.append_correction(&choice);
-    class.append_correction(&[("student", "abell"), ("extension", "8")]);
-    assert_contains(&class.run_expecting_question(&[]), "got more time");
-    class.append_correction(&choice);
-    class.run(&[]).unwrap();
-}
-
-#[test]
-fn a_shallow_clone_is_a_question_if_an_earlier_commit_could_count() {
+fn a_shallow_clone_gets_a_note_if_an_earlier_commit_could_count() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     let commits = ["//////////", "/////"].map(|code| ("a", ON_TIME_UNIX_SECONDS, "raft.rs", code));
     let hashes = create_git_history(&class.path("handins/abell"), &commits);
     class.write("handins/abell/.git/shallow", format!("{}\n", hashes[1]));
-    let output = class.run_expecting_question(&["--attempt", "best"]);
-    assert_contains(&output, "5 points, but the shallow history");
-    class.run(&["--attempt", "latest"]).unwrap();
+    class.run_expecting_note(&["--attempt", "best"], "an upload before abell@");
 }
 
 #[test]
@@ -352,8 +216,6 @@ fn days_late_for_a_write_up_do_not_make_the_code_late() {
     class.submit("bellanna_LATE_1_101_writeup.pdf", 1);
     let class = class.after_listing(&["--late-rule"]);
     class.append_correction(&[("student", "Anna Bell"), ("days late", "1")]);
-    assert_contains(&class.run_expecting_question(&[]), "about another upload");
-    class.append_correction(&[("file", ON_TIME_FILE), ("days late", "0")]);
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["10", ""]);
 }
@@ -369,36 +231,6 @@ fn a_late_folder_can_be_inside_a_students_folder() {
 }
 
 #[test]
-fn a_partner_who_is_graded_differently_is_a_question() {
-    let roster = "Name,Login,Group\nAnna Bell,abell,Red\nBen Cole,bcole,Red\n";
-    let class = TestClass::new(roster);
-    class.submit("abell/raft.rs", 5);
-    class.submit("bcole/raft.rs", 9);
-    class.run_confirming(&[], "Anna Bell: 5 points, but partner Ben Cole gets 9");
-
-    let class = TestClass::new(roster);
-    class.submit("Red/raft.rs", 10);
-    class.write_corrections("student,file,days late,extension\n,Red,1,\nbcole,,,1\n");
-    class.run_confirming(&["--late-rule"], "9 points, but partner Ben Cole gets 10");
-    class.append_correction(&[("student", "bcole"), ("adjustment", "-2")]);
-    class.run_confirming(&[], "only partner Ben Cole has an adjustment");
-}
-
-#[test]
-fn days_late_that_cannot_change_the_grade_are_a_question() {
-    for (args, days, doubt) in [
-        (&LATE_RULE_ARGS[..4], "2", "needs --late-rule"),
-        (&LATE_RULE_ARGS[..], "0", "applies to another upload"),
-    ] {
-        let class = TestClass::new(TWO_STUDENT_ROSTER);
-        class.submit_to_blackboard("abell", "2026-12-02-10-00-00", 10);
-        class.submit_to_blackboard("abell", "2026-12-03-10-00-00", 5);
-        class.write_corrections(format!("student,days late\nabell,{days}\n"));
-        class.run_confirming(&[args, &["--attempt", "best"]].concat(), doubt);
-    }
-}
-
-#[test]
 fn moodles_deadline_is_compared_with_ours_in_german_and_us_dates() {
     for time in [
         "Mittwoch, 2. Dezember 2026, 10:00",
@@ -408,10 +240,7 @@ fn moodles_deadline_is_compared_with_ours_in_german_and_us_dates() {
         let class = TestClass::new(&worksheet);
         class.submit("Ben Cole_2_assignsubmission_file/raft.rs", 10);
         let args = [&LATE_RULE_ARGS[2..], &["--due", "2026-12-02"]].concat();
-        assert_contains(
-            &class.run_expecting_question(&args),
-            "a deadline of its own",
-        );
+        class.run_expecting_note(&args, "(on time by --due)");
     }
 }
 
@@ -423,14 +252,95 @@ fn a_name_that_may_mark_a_file_as_late_makes_its_lateness_unknown() {
 }
 
 #[test]
-fn a_penalty_that_depends_on_a_servers_zone_is_a_question() {
+fn a_penalty_that_depends_on_a_servers_zone_gets_a_note() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     let commit = ("a", ON_TIME_UNIX_SECONDS, "raft.rs", "//////////");
     create_git_history(&class.path("handins/abell"), &[commit]);
     let zone = TimeZone::system();
     let is_server = zone.iana_name().is_none_or(|name| name.ends_with("UTC"));
     let result = class.run(&["--late-rule", "--due", "2026-12-01"]);
-    assert_eq!(result.is_err(), is_server);
-    class.run(&["--due", "2026-12-01T23:59:00-05:00"]).unwrap();
-    class.run(&LATE_RULE_ARGS).unwrap();
+    assert_eq!(result.unwrap().contains("pass --time-zone"), is_server);
+    assert!(!class.run(&LATE_RULE_ARGS).unwrap().contains("Notes"));
+}
+
+#[test]
+fn a_canvas_file_with_the_name_of_an_unknown_group_is_a_question() {
+    let class = TestClass::new("Student,ID\nAnna Bell,1\nBen Cole,2\nCara Dunn,3\nDev Eng,4\n");
+    for file in [
+        "pair7_1_100_raft.rs",
+        "dunncara_3_101_raft.rs",
+        "engdev_4_102_raft.rs",
+    ] {
+        class.submit(file, 5);
+    }
+    assert_contains(
+        &class.run_expecting_question(&[]),
+        "pair7_1_100_raft.rs may be by",
+    );
+}
+
+#[test]
+fn uploads_to_ilias_with_different_names_have_no_order() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    for (name, points) in [("a.tar", 3), ("a (2).tar", 5), ("final.tar", 10)] {
+        class.submit_solution(&format!("Bell_Anna_abell_123/{name}"), points);
+    }
+    assert_contains(
+        &class.run_expecting_question(&["--attempt", "latest"]),
+        "may be newer",
+    );
+}
+
+#[test]
+fn code_that_was_not_tested_gets_a_note_unless_the_grade_is_the_highest_possible() {
+    for (other_file, points, has_note) in [
+        ("raft_fixed.rs", 5, true),
+        ("resubmission/my_raft.rs", 5, true),
+        ("final.tar.xz", 5, true),
+        ("raft_fixed.rs", 10, false),
+        ("labrpc/src/server.rs", 5, false),
+        ("write-up.pdf", 5, false),
+    ] {
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
+        class.submit_script("abell/raft.rs", &format!("points={points}"));
+        class.submit_script(&format!("abell/{other_file}"), "points=0");
+        let (output, _) = class.run_capturing_output(&class.add_usual_args(&[]));
+        assert_eq!(output.contains("was not tested"), has_note, "{other_file}");
+    }
+}
+
+#[test]
+fn the_staffs_commits_and_late_merges_with_them_are_not_attempts() {
+    let class = TestClass::new("Name\nanna\nben\ncara\n");
+    let template = (
+        "staff",
+        ON_TIME_UNIX_SECONDS,
+        "raft.rs",
+        "// sh: points=0\n//\n//\n",
+    );
+    create_git_history(&class.path("handins/cara"), &[template]);
+    let mut expected = Vec::new();
+    for (name, points) in [("anna", 0), ("ben", 5)] {
+        let clone = format!("handins/{name}");
+        let text = format!("{}// A hint.\n", template.3);
+        let update = ("staff", ON_TIME_UNIX_SECONDS + 2, "raft.rs", &*text);
+        let updates = create_git_history(&class.path(&clone), &[template, update]);
+        let text = format!("// sh: points={points};\n//\n//\n");
+        let work = (name, ON_TIME_UNIX_SECONDS + 1, "raft.rs", &*text);
+        let hashes = create_git_history(&class.path(&clone), &[template, work]);
+        git(&class, &clone, "reset --hard");
+        git(
+            &class,
+            &clone,
+            &format!("-c author.name={name} merge --no-edit {}", updates[1]),
+        );
+        expected.push(format!("{name}@{}", &hashes[1][..8]));
+    }
+    for rule in ["on-time", "latest", "best"] {
+        class
+            .run(&[&LATE_RULE_ARGS[..], &["--attempt", rule, "--late-days=365"]].concat())
+            .unwrap();
+        assert_eq!(class.points(), ["0", "5", ""]);
+        assert_eq!(class.counted_files()[..2], expected);
+    }
 }

@@ -221,7 +221,7 @@ fn a_groups_feedback_does_not_reveal_one_members_grade() {
     class.run(&[]).unwrap();
     assert_contains(&moodle_feedback(&class, 7), "Grade: 5\n");
     class.write_corrections("student,adjustment,comment\nBen Cole,-1,private\n");
-    class.run_confirming(&[], "only partner Ben Cole");
+    class.run_expecting_note(&[], "only partner Ben Cole");
     let feedback = moodle_feedback(&class, 7);
     assert!(!feedback.contains("Grade:") && !feedback.contains("private"));
 }
@@ -237,7 +237,7 @@ fn the_only_file_to_import_has_the_grades_that_the_grade_book_lacks() {
     let class = TestClass::new(&roster("", ""));
     class.submit("anna/raft.rs", 10);
     class.submit("ben/raft.rs", 2);
-    class.run_expecting_question(&["--column", "Midterm"]);
+    class.run(&["--column", "Midterm"]).unwrap_err();
     let assert_imports = |name: &str, rows: &str| {
         let output = class.run(&["--column", "Lab 2A"]).unwrap();
         assert_contains(&output, &format!("{name} (students: "));

@@ -14,7 +14,7 @@ fn each_late_day_costs_a_tenth_and_the_fourth_costs_everything() {
         class.run(&LATE_RULE_ARGS[..2]).unwrap();
         assert_eq!(class.points(), ["10", ""]);
         if points == "0" {
-            class.run_confirming(&LATE_RULE_ARGS, "would earn 10");
+            class.run_expecting_note(&LATE_RULE_ARGS, "would earn 10");
         }
         class.run(&LATE_RULE_ARGS).unwrap();
         assert_eq!(class.points(), [points, ""]);
@@ -161,7 +161,7 @@ fn the_instructor_sets_the_percentage_the_last_day_and_a_grace_period() {
         class.submit_to_blackboard("abell", &format!("2026-12-{time}"), 10);
         let args = [&LATE_RULE_ARGS[..2], &policy].concat();
         if points == "0" {
-            class.run_confirming(&args, "would earn 10");
+            class.run_expecting_note(&args, "would earn 10");
         }
         class.run(&args).unwrap();
         assert_eq!(class.points(), [points, ""], "{time}");

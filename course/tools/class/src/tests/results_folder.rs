@@ -118,7 +118,7 @@ fn an_earlier_releases_results_and_assignments_survive() {
         &class.read_result("corrections.csv"),
         "Anna Bell + Ben Cole,x,",
     );
-    class.run_confirming(&["--is", "x=bcole"], "an earlier run gave 7");
+    class.run_expecting_note(&["--is", "x=bcole"], "an earlier run gave 7");
     assert_eq!(class.points(), ["", "7"]);
 }
 

@@ -63,16 +63,6 @@ fn new_points_are_applied_without_testing_again() {
         submit_outcomes(&class, student, &[]);
         class.write(&format!("{student}.log"), feedback + "\n{\"scores\":{}}\n");
     }
-    let args = [
-        "--out",
-        "@results",
-        "--",
-        "--workspace",
-        "@.",
-        "--part",
-        "2A",
-    ];
-    class.confirm_doubts(&class.run_capturing_output(&args).0);
     grade(&class, "", "--part 2A");
     assert_eq!(class.points(), ["5", "0", "0"]);
     grade(
@@ -109,18 +99,6 @@ fn other_conditions_test_again_with_the_same_first_seed() {
 }
 
 #[test]
-fn no_option_explains_that_the_same_code_now_fails_a_test() {
-    let class = TestClass::new("");
-    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
-    grade(&class, "", "--part 2A");
-    submit_outcomes(&class, "anna", &outcomes_of_2a([true, false]));
-    let args = "--out @results -- --runs 2 --broken 10";
-    let (output, result) = class.run_capturing_output(&Vec::from_iter(args.split(' ')));
-    assert_contains(&output, "gave 10, when the same code passed 02 election");
-    assert!(result.is_err());
-}
-
-#[test]
 fn an_update_is_tested_only_on_request() {
     let class = TestClass::new("");
     class.write(".release", "old\n");
@@ -136,8 +114,7 @@ fn an_update_is_tested_only_on_request() {
     assert_eq!(class.points(), ["10"]);
     assert_contains(&class.read_result("report.html"), "Release<td>old");
     let (output, _) = class.run_capturing_output(&["--out", "@results", "--retest"]);
-    assert_contains(&output, "anna: 5 points, but an earlier run gave 10");
-    class.confirm_doubts(&output);
+    assert_contains(&output, "anna: 10 -> 5");
     // Repeating the command resumes, like any other.
     assert!(!grade(&class, "--retest", "--part 2A").contains("pass --retest"));
     assert_eq!(grader_runs(&class).len(), 2);

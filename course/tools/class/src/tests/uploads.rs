@@ -4,7 +4,6 @@ use super::{
     LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains, create_git_history, pack,
     pack_raft_source,
 };
-use crate::results::folder::KEPT_UPLOADS_DIR;
 use std::fs::{self, File};
 use std::io::Write;
 use std::process::Command;
@@ -80,15 +79,6 @@ fn a_clone_whose_history_does_not_settle_the_lateness_raises_a_question() {
         ("The TA", ON_TIME_UNIX_SECONDS + DAY, RAFT_PATH, "//////"),
     ];
     let class = TestClass::new(TWO_STUDENT_ROSTER);
-    create_git_history(&class.path("handins/abell"), &commits);
-    create_git_history(&class.path("handins/bcole"), &commits[1..]);
-    assert_contains(
-        &class.run_expecting_question(&LATE_RULE_ARGS),
-        "also commits to other clones",
-    );
-    assert_eq!(class.points(), ["", "5.4"]);
-
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
     create_git_history(&class.path("handins/abell"), &commits[..1]);
     class.submit("abell/raft/src/raft.rs", 9);
     assert_contains(
@@ -134,8 +124,10 @@ fn commits_on_two_branches_have_no_order() {
         &class.run_expecting_question(&LATE_RULE_ARGS),
         "may be newer",
     );
-    let output = class.run_expecting_question(&["--late-days", "9", "--attempt", "latest"]);
-    assert_contains(&output, "is a late merge");
+    class.run_expecting_note(
+        &["--late-days", "9", "--attempt", "latest"],
+        "is a late merge",
+    );
 }
 
 #[test]
@@ -155,22 +147,15 @@ fn a_commit_that_a_merge_discarded_is_still_an_attempt() {
 
 #[test]
 fn rewriting_the_history_after_the_deadline_does_not_make_the_code_late() {
-    for has_kept_copy in [true, false] {
-        let class = TestClass::new(TWO_STUDENT_ROSTER);
-        let clone = class.path("handins/abell");
-        let commit = |time| [("Anna", time, RAFT_PATH, "/////")];
-        create_git_history(&clone, &commit(ON_TIME_UNIX_SECONDS));
-        let class = class.after_listing(&[&LATE_RULE_ARGS[..], &["--attempt=latest"]].concat());
-        fs::remove_dir_all(&clone).unwrap();
-        create_git_history(&clone, &commit(ON_TIME_UNIX_SECONDS + DAY));
-        if has_kept_copy {
-            class.run(&[]).unwrap();
-            assert_eq!(class.points(), ["5", ""]);
-        } else {
-            fs::remove_dir_all(class.path("results").join(KEPT_UPLOADS_DIR)).unwrap();
-            assert_contains(&class.run_expecting_question(&[]), "is missing, and could");
-        }
-    }
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    let clone = class.path("handins/abell");
+    let commit = |time| [("Anna", time, RAFT_PATH, "/////")];
+    create_git_history(&clone, &commit(ON_TIME_UNIX_SECONDS));
+    let class = class.after_listing(&[&LATE_RULE_ARGS[..], &["--attempt=latest"]].concat());
+    fs::remove_dir_all(&clone).unwrap();
+    create_git_history(&clone, &commit(ON_TIME_UNIX_SECONDS + DAY));
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["5", ""]);
 }
 
 #[test]

@@ -1,237 +1,237 @@
 //! Compares a grade with what the student's other uploads earn or could earn.
 
-use super::Case;
+use super::{Case, Obstacle};
 use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::{AttemptRule, is_more};
-use crate::ledger::records::Ledger;
+use crate::ledger::doubt::{Doubt, Reading};
+use crate::ledger::records::StudentRecord;
 use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::Lateness;
 use crate::model::lms;
-use crate::model::submission::{Contents, UNCOMMITTED_VERSION, file_name};
-use std::collections::BTreeMap;
+use crate::model::submission::{Contents, file_name};
 
 impl Case<'_> {
-    /// Finds the uploads that earn more than the graded one or could, and code that was not tested.
-    /// It names only the newest upload of each kind, because a repository can have very many.
-    pub(super) fn find_better_uploads(&self) -> Vec<String> {
-        let Some(graded) = self.record.graded_attempt() else {
-            return Vec::new();
-        };
-        let earned = self.unadjusted_points();
-        let mut phrases = BTreeMap::new();
-        for other in &self.record.attempts {
-            let is_graded = other.upload_id == graded.upload_id;
-            if !is_more(self.after_penalty(self.max_points(), other), earned)
-                || !is_graded && self.is_ruled_out(other, graded)
-            {
+    /// Checks that no upload which may count earns more than the graded one.
+    pub(super) fn check_other_uploads(&self) -> Result<(), Obstacle> {
+        let mut best = None;
+        let mut best_points = self.unadjusted_points();
+        for other in self.list_rivals() {
+            if !self.could_beat(other, best_points) || !other.has_solution(self.lab) {
                 continue;
             }
-            if let Some(phrase) = self.find_unused_code(other, graded) {
-                phrases.insert(phrase.clone(), phrase);
-            }
-            if is_graded || *other.contents(self.lab) == Contents::NoSolution {
-                continue;
-            }
-            let exported = self.estimate_from_export(other, graded);
-            let (verb, test_points) = match (self.find_test_points(other), exported) {
-                (Some(points), _) => ("earns", points),
-                (None, Some(points)) => ("could earn", points),
-                _ if other.submission.is_missing() => {
-                    ("is missing, and could earn", self.max_points())
-                }
-                _ => ("could earn", self.max_points()),
-            };
-            let kind = match other.decision {
-                Decision::OtherBranch => format!("on another branch {verb}"),
-                _ => verb.to_string(),
+            let Some(test_points) = self.find_test_points(other) else {
+                return Err(Obstacle::Untested(Box::new(other.clone())));
             };
             let points = self.after_penalty(test_points, other);
-            if is_more(points, earned) {
-                let phrase = format!("{} {kind} {points}", other.file);
-                phrases.entry(kind).or_insert(phrase);
+            if is_more(points, best_points) {
+                best = Some(other);
+                best_points = points;
             }
         }
-        phrases.into_values().collect()
+        let Some(best) = best else {
+            return Ok(());
+        };
+        let as_graded = match self.record.graded_attempt() {
+            Some(graded) => Reading::choosing(graded),
+            None => self.confirming("it does not count"),
+        };
+        let mut advice = None;
+        let fact = match best.decision {
+            Decision::OtherBranch => "a commit on a branch that was never merged earns more",
+            Decision::StaffCommit => "a commit that seems to be the staff's earns more",
+            Decision::Superseded if self.record.rule.is_none() => {
+                advice =
+                    Some("To decide for the whole class, pass --attempt latest, on-time or best.");
+                "the newest upload earns less than an earlier one"
+            }
+            _ if self.tests.is_broken => {
+                "the upload that would count does not build, and another earns more"
+            }
+            _ => "another upload earns more than the one that would count",
+        };
+        let mut doubt = Doubt::new(fact.to_string(), [as_graded, Reading::choosing(best)]);
+        doubt.advice = advice;
+        Err(doubt.into())
     }
 
-    fn find_unused_code(&self, attempt: &Attempt, graded: &Attempt) -> Option<String> {
+    /// Returns the other uploads that could earn more, and that no rule or correction excludes.
+    fn list_rivals(&self) -> Vec<&Attempt> {
+        let mut rivals = Vec::from_iter(&self.record.attempts);
+        rivals.retain(|other| {
+            !is_withdrawn(other) && self.could_beat(other, self.unadjusted_points())
+        });
+        if let Some(graded) = self.record.graded_attempt() {
+            rivals.retain(|other| {
+                other.upload_id != graded.upload_id && !self.is_ruled_out(other, graded)
+            });
+        }
+        rivals
+    }
+
+    fn could_beat(&self, attempt: &Attempt, points: f64) -> bool {
+        is_more(self.after_penalty(self.max_points(), attempt), points)
+    }
+
+    /// Returns a note about code that could earn more, but that the grader cannot use.
+    pub(super) fn find_unused_code(&self, graded: &Attempt) -> Option<String> {
+        let mut attempts = self.list_rivals();
         // A commit has most of the files of those before it.
-        let is_old_commit = attempt.submission.commit.is_some() && graded.is_newer_than(attempt);
-        if is_old_commit || !graded.has_solution(self.lab) {
-            return None;
+        attempts.retain(|one| one.submission.commit.is_none());
+        if self.could_beat(graded, self.unadjusted_points()) {
+            attempts.push(graded);
         }
-        let names = attempt.unused_code(self.lab);
-        (!names.is_empty())
-            .then(|| format!("some code was not tested ({})", abbreviate_names(names)))
+        let names = Vec::from_iter(
+            attempts
+                .iter()
+                .flat_map(|one| one.unused_code(self.lab))
+                .cloned(),
+        );
+        (!names.is_empty() && graded.has_solution(self.lab))
+            .then(|| format!("some code was not tested ({})", abbreviate_names(&names)))
     }
 
-    /// Finds a sign that the graded upload is not what the student submitted, or not as late.
-    pub(super) fn find_unintended_upload(&self) -> Option<String> {
-        let graded = self
-            .record
-            .graded_attempt()
-            .filter(|one| choice_line(one).is_none())?;
-        let mut attempts = self.record.attempts.iter();
-        let has_alternative = attempts.clone().filter(|one| !is_withdrawn(one)).count() > 1;
-        let is_discarded_copy = |other: &&Attempt| {
-            other.decision == Decision::Discarded && other.has_same_code(graded, self.lab)
+    /// Returns a note about a missing upload that could earn more.
+    pub(super) fn find_missing_upload(&self, graded: &Attempt) -> Option<String> {
+        let could_earn_more = |other: &&Attempt| {
+            *other.contents(self.lab) == Contents::Unknown
+                && self
+                    .estimate_from_export(other, graded)
+                    .is_none_or(|points| {
+                        is_more(self.after_penalty(points, other), self.unadjusted_points())
+                    })
         };
-        let is_late = graded.late_finding.lateness.is_late() && has_alternative;
-        let sign = match &graded.submission.commit {
-            _ if graded.submission.version.as_deref() == Some(UNCOMMITTED_VERSION) => {
-                "has changes that were not committed".to_string()
-            }
-            Some(commit) if is_late && graded.may_be_staff_commit => {
-                format!(
-                    "is late, and {} also commits to other clones",
-                    commit.author
-                )
-            }
-            Some(commit) if is_late && commit.is_merge && self.reviewer.policy.has_late_penalty => {
-                "is a late merge, whose changes may have been on time".to_string()
-            }
-            _ => {
-                let copy = attempts
-                    .find(is_discarded_copy)
-                    .filter(|_| has_alternative)?;
-                format!("has the same solution as the discarded {}", copy.file)
-            }
-        };
-        Some(format!("{} {sign}", graded.file))
+        let missing = self.list_rivals().into_iter().find(could_earn_more)?;
+        Some(format!("{} is missing, and could earn more", missing.file))
     }
 
-    /// Finds a time in the roster that is later than that of every upload.
-    pub(super) fn find_upload_only_in_roster(&self) -> Option<String> {
-        let stated = self.stated_lateness()?.time?;
-        let mut attempts = self.record.attempts.iter();
-        let is_earlier = |attempt: &Attempt| {
-            let time = attempt.submission.timestamp();
-            time.is_some_and(|time| time.as_second() < stated.as_second())
+    /// Returns the other students who share the graded upload or a group with this one.
+    pub(super) fn list_partners(&self) -> Vec<&StudentRecord> {
+        let group = match self.given.grade_book.map(|book| book.roster) {
+            // Moodle shares a group's uploads by itself, and its default group is not a team.
+            Some(roster) if roster.layout.moodle_max_grade_column.is_none() => {
+                roster.find_group(&roster.students[self.record.student].group)
+            }
+            _ => Vec::new(),
         };
-        attempts
-            .all(is_earlier)
-            .then(|| format!("the roster shows an upload of {stated}, which the download lacks"))
+        let graded_id = self.record.graded_attempt().map(|one| one.upload_id);
+        let is_partner = |other: &&StudentRecord| {
+            let shares_upload = other
+                .attempts
+                .iter()
+                .any(|one| Some(one.upload_id) == graded_id);
+            other.student != self.record.student
+                && other.doubt.is_none()
+                && other.excused_by.is_none()
+                && (shares_upload || group.contains(&other.student))
+        };
+        self.ledger.records.iter().filter(is_partner).collect()
     }
 
-    /// Finds a student who shares an upload or a group with this one, but is graded differently.
-    pub(super) fn compare_with_partners(&self, ledger: &Ledger) -> Option<String> {
-        let graded = self.record.graded_attempt()?;
-        let group = self.group();
-        for (student, partner) in ledger.records.iter().enumerate() {
-            let mut attempts = partner.attempts.iter();
-            let is_partner = student != self.student
-                && (group.contains(&student)
-                    || attempts.any(|one| one.upload_id == graded.upload_id));
-            let Some(other) = partner.graded_attempt().filter(|_| is_partner) else {
+    /// Checks that no partner earns more, apart from adjustments.
+    pub(super) fn check_partners(&self) -> Result<(), Doubt> {
+        let graded = self.record.graded_attempt();
+        for partner in self.list_partners() {
+            let Some(other) = partner.graded_attempt() else {
                 continue;
             };
-            if let Some(adjustment) = &partner.corrections.adjustment
-                && self.record.corrections.adjustment.is_none()
-                && adjustment.value != 0.0
-            {
-                return Some(format!("only partner {} has an adjustment", partner.name));
-            }
-            if other.upload_id != graded.upload_id && choice_line(graded).is_some() {
+            let test_points = self.find_test_points(other).unwrap_or_default();
+            if !is_more(
+                self.after_penalty(test_points, other),
+                self.unadjusted_points(),
+            ) {
                 continue;
             }
-            let test_points = self.find_test_points(other).unwrap_or_default();
-            let points = self.after_penalty(test_points, other);
-            if partner.excused_by.is_none() && is_more(points, self.unadjusted_points()) {
-                return Some(format!(
-                    "partner {} gets {points} for {}",
-                    partner.name, other.file
-                ));
+            let name = &partner.name;
+            if let Some(graded) = graded.filter(|one| one.upload_id == other.upload_id) {
+                if let own @ Lateness::Days(own_days) = graded.late_finding.lateness
+                    && let theirs @ Lateness::Days(their_days) = other.late_finding.lateness
+                {
+                    let fact = format!(
+                        "the team's upload is {own} for this student, but {theirs} for {name}"
+                    );
+                    let days =
+                        own_days - their_days + graded.extension_days.max(graded.granted_days);
+                    let readings = [
+                        self.reading("the extra time is for the whole team")
+                            .with_cell("extension", days),
+                        self.confirming("this student does not get the extra time"),
+                    ];
+                    return Err(Doubt::new(fact, readings));
+                }
+            } else if graded.and_then(choice_line).is_none() {
+                let mut owners = other.possible_author_names.clone();
+                if !owners.contains(&self.record.name) {
+                    owners.push(self.record.name.clone());
+                }
+                let fact = format!("partner {name} earns more, with {}", other.file);
+                let readings = [
+                    Reading::assigning(&other.file, &owners).with_cell("counts", "yes"),
+                    self.confirming("it does not count for this student"),
+                ];
+                return Err(Doubt::new(fact, readings));
             }
         }
-        None
+        Ok(())
     }
 
     fn find_test_points(&self, attempt: &Attempt) -> Option<f64> {
-        let results = self.reviewer.stored.read(attempt.solution(self.lab)?)?;
+        let results = self.stored.read(attempt.solution(self.lab)?)?;
         Some(results.scores?.total_points())
     }
 
-    /// Finds a sign of a missing upload that could count. Canvas exports only a student's last
-    /// upload, which leaves a gap in the copy numbers, and a shallow clone lacks the first commits.
-    pub(super) fn find_gap_in_uploads(&self) -> Option<String> {
-        let graded = self.record.graded_attempt()?;
+    /// Returns a note about a sign of earlier uploads. Canvas exports only a student's last upload,
+    /// which leaves a gap in the copy numbers, and a shallow clone lacks the first commits.
+    pub(super) fn find_gap_in_uploads(&self, graded: &Attempt) -> Option<String> {
         let attempts = &self.record.attempts;
-        let earned = self.unadjusted_points();
-        let max_points = self.max_points();
-        for next in attempts.iter().filter(|_| self.could_earn_more(graded)) {
-            let number = canvas_copy_number(next).unwrap_or(0);
-            let sign = match &next.submission.commit {
-                Some(commit) if commit.is_shallow_boundary => "the shallow history of".to_string(),
-                _ if number > 0 => format!("the -{number} in"),
-                _ => continue,
+        let follows_gap =
+            |next: &&Attempt| match (&next.submission.commit, canvas_copy_number(next)) {
+                (Some(commit), _) => commit.is_shallow_boundary,
+                (None, Some(number @ 1..)) => attempts
+                    .iter()
+                    .all(|one| canvas_copy_number(one) != Some(number - 1)),
+                _ => false,
             };
-            // The missing upload is at least as late as the ones before it.
-            let rules_out_gap = |older: &Attempt| {
-                next.is_newer_than(older)
-                    && (number > 0 && canvas_copy_number(older) == Some(number - 1)
-                        || !is_more(self.after_penalty(max_points, older), earned))
-            };
-            let lateness = next.late_finding.lateness;
-            let could_count = match self.record.rule {
-                None | Some(AttemptRule::Best) => true,
-                Some(AttemptRule::OnTime) => {
-                    lateness.is_late() || !self.tests.passes_first_test && !self.tests.is_broken
-                }
-                Some(AttemptRule::Latest) => {
-                    !graded.is_newer_than(next)
-                        && (self.reviewer.policy.is_too_late(lateness)
-                            || !next.has_solution(self.lab))
-                }
-            };
-            if could_count && !attempts.iter().any(rules_out_gap) {
-                let file = &next.file;
-                return Some(format!(
-                    "{sign} {file} suggests an earlier upload, which is missing"
-                ));
+        let next = attempts.iter().find(follows_gap)?;
+        let lateness = next.late_finding.lateness;
+        let could_count = match self.record.rule {
+            None | Some(AttemptRule::Best) => true,
+            Some(AttemptRule::OnTime) => lateness.is_late() || !self.tests.passes_first_test,
+            Some(AttemptRule::Latest) => {
+                self.policy.is_too_late(lateness) || !next.has_solution(self.lab)
             }
-        }
-        None
-    }
-
-    /// Returns whether an upload that the student lacks could replace `graded` and earn more.
-    fn could_earn_more(&self, graded: &Attempt) -> bool {
-        choice_line(graded).is_none() && is_more(self.max_points(), self.unadjusted_points())
+        };
+        (could_count
+            && choice_line(graded).is_none()
+            && is_more(self.max_points(), self.unadjusted_points()))
+        .then(|| {
+            format!(
+                "an upload before {} is missing, and could earn more",
+                next.file
+            )
+        })
     }
 
     fn is_ruled_out(&self, other: &Attempt, graded: &Attempt) -> bool {
-        if is_withdrawn(other) || self.is_later_copy(other) {
+        // The ledger has already decided how late this solution is.
+        if other.has_same_code(graded, self.lab) || self.find_original(other).is_some() {
             return true;
         }
-        let is_less_late = self.after_penalty(1.0, other) > self.after_penalty(1.0, graded);
-        let has_known_days = matches!(other.late_finding.lateness, Lateness::Days(_));
-        if is_less_late
-            && other.has_same_code(graded, self.lab)
-            && (has_known_days || choice_line(graded).is_none())
-        {
-            return false;
-        }
-        let is_lost = other.submission.is_missing()
-            && other.submission.identity.fingerprint.is_some()
-            && *other.contents(self.lab) == Contents::Unknown;
         match (choice_line(graded), choice_line(other)) {
-            (None, None) => !(is_less_late && is_lost) && self.is_ruled_out_by_rule(other, graded),
+            (None, None) => self.is_ruled_out_by_rule(other, graded),
             (graded_line, other_line) => graded_line > other_line,
         }
     }
 
-    /// Returns whether the days late of `attempt` are unknown, but it repeats an earlier upload.
-    fn is_later_copy(&self, attempt: &Attempt) -> bool {
-        let is_original = |one: &Attempt| {
+    /// Returns the first upload of the solution that `attempt` repeats, if it repeats one.
+    fn find_original(&self, attempt: &Attempt) -> Option<&Attempt> {
+        self.record.attempts.iter().rfind(|one| {
             attempt.is_newer_than(one) && !is_withdrawn(one) && one.has_same_code(attempt, self.lab)
-        };
-        self.reviewer.policy.has_late_penalty
-            && !matches!(attempt.late_finding.lateness, Lateness::Days(_))
-            && self.record.attempts.iter().any(is_original)
+        })
     }
 
     fn is_ruled_out_by_rule(&self, other: &Attempt, graded: &Attempt) -> bool {
         let lab = self.lab;
-        let policy = self.reviewer.policy;
+        let policy = self.policy;
         let is_late = |attempt: &Attempt| attempt.late_finding.lateness.is_late();
         // A commit that leaves the solution as it was does not replace the work on another branch.
         let is_repeat = |newer: &Attempt, older: &Attempt| {
@@ -242,6 +242,7 @@ impl Case<'_> {
         let replaces = |newer: &Attempt, older: &Attempt| {
             newer.is_newer_than(older)
                 && !is_withdrawn(newer)
+                && newer.decision != Decision::StaffCommit
                 && !policy.is_too_late(newer.late_finding.lateness)
                 && (*newer.contents(lab) != Contents::NoSolution
                     || !newer.unused_code(lab).is_empty())
@@ -251,27 +252,22 @@ impl Case<'_> {
         match self.record.rule {
             None | Some(AttemptRule::Best) => false,
             Some(AttemptRule::OnTime)
-                if other.decision == Decision::OtherBranch && !is_late(other) =>
+                if matches!(
+                    other.decision,
+                    Decision::OtherBranch | Decision::StaffCommit
+                ) && !is_late(other) =>
             {
                 attempts.any(|newer| !is_late(newer) && replaces(newer, other))
             }
             Some(AttemptRule::Latest) => attempts.any(|newer| replaces(newer, other)),
             Some(AttemptRule::OnTime) => {
                 let is_later_on_time = |newer: &Attempt| {
-                    !is_late(newer) && replaces(newer, graded) && !newer.has_same_code(graded, lab)
+                    !is_late(newer)
+                        && replaces(newer, graded)
+                        && !newer.has_same_code(graded, lab)
+                        && !self.find_original(newer).is_some_and(is_late)
                 };
-                let merge_time = graded
-                    .submission
-                    .commit
-                    .as_ref()
-                    .and_then(|one| one.merge_time);
-                let was_merged_late = self
-                    .lateness_by_due(merge_time)
-                    .is_some_and(Lateness::is_late);
-                !is_late(graded)
-                    && !was_merged_late
-                    && self.tests.passes_first_test
-                    && !attempts.any(is_later_on_time)
+                !is_late(graded) && self.tests.passes_first_test && !attempts.any(is_later_on_time)
             }
         }
     }
@@ -279,7 +275,7 @@ impl Case<'_> {
     /// Returns the most that the tests would give `other`, if the export scored it no higher than
     /// the `graded` upload.
     fn estimate_from_export(&self, other: &Attempt, graded: &Attempt) -> Option<f64> {
-        let scheme = self.reviewer.given.scheme;
+        let scheme = self.given.scheme;
         let points = |one: &Attempt| scheme.test_points(&one.submission.exported_score);
         let shortfall = points(graded)? - points(other)?;
         (shortfall >= 0.0).then_some(self.tests.points - shortfall)

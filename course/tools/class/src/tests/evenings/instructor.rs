@@ -2,6 +2,8 @@
 
 use super::world::{Person, Team, Upload};
 use crate::ledger::attempt_rule::AttemptRule;
+use crate::tables::reader::parse_table;
+use crate::tests::printed_questions::parse_questions;
 use crate::tests::{FILE_COLUMN, STUDENT_COLUMN, TestClass};
 use clap::ValueEnum;
 use rand::rngs::SmallRng;
@@ -17,24 +19,6 @@ pub struct Instructor {
     must_name_files: bool,
     /// The uploads that the instructor has seen, by their numbers.
     seen: Vec<usize>,
-}
-
-/// Returns the line that says how to answer the question about a student, if there is one.
-pub fn find_question<'a>(output: &'a str, person: &Person) -> Option<&'a str> {
-    let (_, questions) = output.rsplit_once("until you add a correction:")?;
-    let start = format!("  {}: ", person.name());
-    let section = questions.split("\n\n").next()?;
-    let mut lines = section.lines().skip_while(|l| !l.starts_with(&start));
-    lines.nth(1)
-}
-
-/// Returns the points that a run withheld from a student because it doubts them, if it did. They
-/// are empty if the run doubts that the student gets no grade.
-pub fn find_doubted_points<'a>(output: &'a str, person: &Person) -> Option<&'a str> {
-    let (_, doubts) = output.split_once("These grades are doubtful:")?;
-    let (_, doubt) = doubts.split_once(&format!("  {}: ", person.name()))?;
-    let (state, _) = doubt.split_once(", but ")?;
-    Some(state.strip_suffix(" points").unwrap_or_default())
 }
 
 impl Instructor {
@@ -152,35 +136,27 @@ impl Instructor {
 
     /// Answers the questions in `output`. Returns whether there were any.
     pub fn answer(&mut self, class: &TestClass, teams: &mut [Team], output: &str) -> bool {
-        let mut has_answered = output.contains("  The class: ");
-        if has_answered {
+        let questions = parse_questions(output);
+        if output.contains("pass --attempt") {
             let rule = AttemptRule::value_variants().choose(&mut self.rng).copied();
             for team in teams.iter_mut() {
                 team.policy.rule = rule;
             }
+            return true;
         }
-        for team in teams {
-            let mut is_doubted = false;
-            for person in &team.members {
-                if let Some(points) = find_doubted_points(output, person) {
-                    class.confirm(&person.name(), if points.is_empty() { "0" } else { points });
-                    is_doubted = true;
-                }
-            }
-            has_answered |= is_doubted;
-            // Confirming the points also confirms that the adjustment still applies.
-            if let Some(points) = team.adjustment.filter(|_| is_doubted) {
-                team.adjust(points);
-            }
-            let mut members = team.members.iter();
-            let Some(fix) = members.find_map(|person| find_question(output, person)) else {
-                continue;
-            };
-            has_answered = true;
-            // The fix has the form: Add a line with "FILE" under "file" and ... under "COLUMN".
-            let quoted: Vec<&str> = fix.split('"').skip(1).step_by(2).collect();
-            match quoted[..] {
-                [file, "file", "days late"] => {
+        for question in &questions {
+            let is_asked = |person: &Person| question.heading.starts_with(&person.name());
+            let team = teams
+                .iter_mut()
+                .find(|team| team.members.iter().any(is_asked))
+                .unwrap();
+            let first = &question.answers[0];
+            let table = parse_table(first.lines.trim().as_bytes(), |_| 0).unwrap();
+            let cells = Vec::from_iter(table.rows[0].iter().map(String::as_str));
+            // The first answer's cells show what the question is about.
+            match cells[..] {
+                ["", _, _, _, _, _, _, "yes" | "no", ..] => answer_which_upload_counts(class, team),
+                ["", file, ..] => {
                     // The ledger names a folder if it has only one upload.
                     let mut uploads = team.uploads.iter();
                     let is_named = |own: &String| own.starts_with(file);
@@ -194,15 +170,21 @@ impl Instructor {
                     let days = upload.unwrap().days_late().to_string();
                     class.append_correction(&[("file", file), ("days late", &days)]);
                 }
-                [name, "student", "extension"] => {
+                [name, _, _, "", _, "", .., confirmed] if !confirmed.is_empty() => {
+                    class.confirm(name, confirmed);
+                }
+                [name, _, _, "", _, adjustment, ..] => {
+                    class.append_correction(&[("student", name), ("adjustment", adjustment)]);
+                    team.adjust(team.adjustment.unwrap());
+                }
+                [name, ..] => {
                     let days = team.extension_days.to_string();
                     class.append_correction(&[("student", name), ("extension", &days)]);
                 }
-                [_, "file", "counts"] => answer_which_upload_counts(class, team),
-                _ => panic!("unexpected question: {fix}"),
+                [] => panic!("{question:?}"),
             }
         }
-        has_answered
+        !questions.is_empty()
     }
 }
 

@@ -1,0 +1,112 @@
+//! The questions for the instructor. Each is a choice between grades.
+
+use crate::ledger::corrections_table::{CorrectionsTable, NewLine};
+use crate::ledger::doubt::Doubt;
+use anyhow::Result;
+
+/// A fact, and the grades that its readings give.
+pub struct Question {
+    /// The students or the file that the question is about.
+    subject: String,
+    fact: String,
+    answers: Vec<Answer>,
+    advice: Option<&'static str>,
+}
+
+/// Lines for `corrections.csv`, and the grades that they were found to give.
+#[derive(Clone)]
+pub struct Answer {
+    /// A clause that can follow "If".
+    pub condition: String,
+    pub lines: Vec<NewLine>,
+    /// The name and the outcome of each student whom the answer concerns.
+    pub outcomes: Vec<(String, Outcome)>,
+}
+
+/// What an answer means for one student.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Outcome {
+    /// A grade on the grade book's scale.
+    Grade(f64),
+    NoGrade,
+    /// Yet another fact is open.
+    Undecided,
+}
+
+impl Answer {
+    fn describe_outcomes(&self) -> String {
+        let mut clauses = Vec::new();
+        let mut ungraded = Vec::new();
+        for (name, outcome) in &self.outcomes {
+            match outcome {
+                Outcome::Grade(grade) => clauses.push(format!("{name} gets {grade}")),
+                Outcome::Undecided => clauses.push(format!("{name} needs another answer")),
+                Outcome::NoGrade => ungraded.push(name),
+            }
+        }
+        match ungraded[..] {
+            [name] => clauses.push(format!("{name} gets no grade")),
+            _ if clauses.is_empty() => clauses.push("it gives nobody a grade".to_string()),
+            [] => {}
+            _ => clauses.push("the others get no grade".to_string()),
+        }
+        clauses.join("; ")
+    }
+
+    /// Returns the lines, with adjacent ones about the same file or student merged.
+    fn merge_lines(&self) -> Vec<NewLine> {
+        let groups = self.lines.chunk_by(|a, b| a[0] == b[0]);
+        groups.map(<[NewLine]>::concat).collect()
+    }
+}
+
+impl Question {
+    /// Returns `None` unless the `answers` to `doubt` are a choice between grades.
+    pub fn new(subject: String, doubt: &Doubt, answers: Vec<Answer>) -> Option<Question> {
+        is_choice(doubt, &answers).then(|| Question {
+            subject,
+            fact: doubt.fact.clone(),
+            answers,
+            advice: doubt.advice,
+        })
+    }
+}
+
+/// Returns whether some student's grade may depend on how `doubt` is answered.
+pub fn is_choice(doubt: &Doubt, answers: &[Answer]) -> bool {
+    let Some(first) = answers.first() else {
+        return false;
+    };
+    doubt.lacks_upload
+        || first
+            .outcomes
+            .iter()
+            .any(|(_, outcome)| *outcome == Outcome::Undecided)
+        || answers.iter().any(|other| other.outcomes != first.outcomes)
+}
+
+/// Returns the text of the `questions`. Their answers have the columns and separator of `table`.
+pub fn format_questions(questions: &[Question], table: &CorrectionsTable) -> Result<Vec<String>> {
+    let mut widened = table.clone();
+    let mut lines = Vec::new();
+    for question in questions {
+        lines.push(String::new());
+        lines.push(format!("  {}: {}", question.subject, question.fact));
+        for answer in &question.answers {
+            lines.push(format!(
+                "    If {}, then {}:",
+                answer.condition,
+                answer.describe_outcomes()
+            ));
+            for line in &answer.merge_lines() {
+                lines.push(format!("        {}", widened.format_line(line)?));
+            }
+        }
+        lines.extend(question.advice.map(|advice| format!("    {advice}")));
+    }
+    let header = widened.format_header()?;
+    if header != table.format_header()? {
+        lines.insert(0, format!("First change the file's header to: {header}"));
+    }
+    Ok(lines)
+}

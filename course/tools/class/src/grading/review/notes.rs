@@ -1,0 +1,161 @@
+//! Collects what is worth knowing about a grade, but offers no choice between grades.
+
+use super::Case;
+use super::course_system::points_for_shared_tests;
+use crate::grading::grades::{Status, round};
+use crate::import::grade_book::is_same_score;
+use crate::ledger::attempt::Attempt;
+use crate::ledger::attempt_rule::is_more;
+use crate::model::lateness::Lateness;
+use crate::model::submission::UNCOMMITTED_VERSION;
+
+impl Case<'_> {
+    pub(super) fn list_notes(&self) -> Vec<String> {
+        let harmless = self.record.harmless_doubt.as_ref();
+        let mut notes = vec![
+            harmless.map(|fact| format!("{fact}, which does not affect the grade")),
+            self.find_locked_grade(),
+            self.find_tweak(),
+            self.find_score_without_grade(),
+            self.find_upload_only_in_roster(),
+            self.find_unlikely_correction(),
+        ];
+        if let Some(graded) = self.record.graded_attempt()
+            && self.grade.status == Status::Graded
+        {
+            notes.extend([
+                self.find_own_deadline(),
+                self.find_other_gradescope_score(graded),
+                self.describe_unusual_upload(graded),
+                self.find_unused_code(graded),
+                self.find_missing_upload(graded),
+                self.find_gap_in_uploads(graded),
+                self.find_partners_adjustment(),
+            ]);
+        }
+        notes.into_iter().flatten().collect()
+    }
+
+    fn find_locked_grade(&self) -> Option<String> {
+        let note = "the grade is locked or overridden in Moodle's grade book, so it stays as it \
+                    is there. The worksheet does not show an override";
+        self.given
+            .grade_book?
+            .is_locked(self.record.student)
+            .then(|| note.to_string())
+    }
+
+    fn find_tweak(&self) -> Option<String> {
+        let tweak = round(self.record.tweak());
+        (tweak != 0.0).then(|| {
+            format!(
+                "Autolab adds {tweak:+} to the total, as for a tweak, and the grade includes that"
+            )
+        })
+    }
+
+    fn find_score_without_grade(&self) -> Option<String> {
+        let existing = self.given.existing_score(self.record.student);
+        match (self.grade.status, existing) {
+            // Autolab imports an excuse, and keeps the scores under it.
+            (Status::Excused, Some(score)) if self.record.autolab.is_none() => {
+                Some(format!("excused, but the grade book keeps its {score}"))
+            }
+            (Status::NoSubmission, Some(score)) => (score > 0.0)
+                .then(|| format!("no submission, but the grade book keeps its {score}")),
+            (Status::NoSubmission, None) => {
+                let grade = self
+                    .given
+                    .scheme
+                    .to_grade(self.given.find(&self.record.name)?.points);
+                Some(format!("no submission, but an earlier run gave {grade}"))
+            }
+            _ => None,
+        }
+    }
+
+    /// Finds a sign in Blackboard's or Gradescope's roster that the download is out of date.
+    fn find_upload_only_in_roster(&self) -> Option<String> {
+        let student = self.record.student;
+        let book = self.given.grade_book?;
+        let attempts = &self.record.attempts;
+        let is_missing = match book
+            .stated_lateness(student, self.policy)
+            .and_then(|one| one.time)
+        {
+            Some(stated) if book.roster.students[student].moodle_status.is_none() => {
+                let mut times = attempts.iter().map(|one| one.submission.timestamp());
+                times.all(|time| time.is_some_and(|time| time.as_second() < stated.as_second()))
+            }
+            _ => {
+                book.needs_grading(student)
+                    && book.existing_score(student) == self.grade.scaled_grade
+            }
+        };
+        is_missing.then(|| "the roster shows an attempt that the download may lack".to_string())
+    }
+
+    /// Finds a number that seems to be meant as a new grade, or to be on the grade book's scale.
+    fn find_unlikely_correction(&self) -> Option<String> {
+        let max_points = self.max_points();
+        if let Some(points) = self.record.adjustment()
+            && (is_more(self.points, max_points) || is_more(points.abs(), max_points))
+        {
+            return Some(format!(
+                "the adjustment of {points:+} goes beyond the tests' {max_points} points"
+            ));
+        }
+        let confirmed = self.record.corrections.confirmed.as_ref()?.value;
+        (confirmed != self.points && self.find_standing_points() == Ok(None))
+            .then(|| format!("the {confirmed} under \"confirmed\" changes no grade"))
+    }
+
+    fn find_own_deadline(&self) -> Option<String> {
+        let stated = self.given.stated_lateness(self.record.student)?;
+        let lateness = Lateness::Days(stated.days);
+        let note = format!("{lateness} by the student's deadline in the course system");
+        match self.policy.days_after_due(stated.time) {
+            Some(days) if days != stated.days => {
+                Some(format!("{note} ({} by --due)", Lateness::Days(days)))
+            }
+            _ => stated.has_extension.then_some(note),
+        }
+    }
+
+    /// Compares the grade with Gradescope's total for the same upload, on the tests that both ran.
+    fn find_other_gradescope_score(&self, graded: &Attempt) -> Option<String> {
+        let score = &graded.submission.exported_score;
+        let exported = self.given.scheme.total_points(score)?;
+        let has_run = |name: &str| score.tests.is_empty() || score.tests.contains_key(name);
+        let ours = points_for_shared_tests(self.grade.test_results.as_ref()?, has_run);
+        let is_explained = is_same_score(exported, self.points)
+            || is_same_score(exported, self.after_penalty(ours, graded));
+        let grade = self.given.scheme.to_grade(exported);
+        (!is_explained).then(|| format!("Gradescope's own scores give {grade}"))
+    }
+
+    fn describe_unusual_upload(&self, graded: &Attempt) -> Option<String> {
+        let upload = &graded.submission;
+        let lateness = graded.late_finding.lateness;
+        let remark = if self.policy.is_too_late(lateness) {
+            let grade = self.given.scheme.to_grade(self.tests.points);
+            format!("would earn {grade} if it were not {lateness}")
+        } else if upload.version.as_deref() == Some(UNCOMMITTED_VERSION) {
+            "has changes that were not committed".to_string()
+        } else if lateness.is_late() && upload.commit.as_ref()?.is_merge() {
+            "is a late merge, whose changes may have been on time".to_string()
+        } else {
+            return None;
+        };
+        Some(format!("{} {remark}", graded.file))
+    }
+
+    fn find_partners_adjustment(&self) -> Option<String> {
+        let mut partners = self.list_partners().into_iter();
+        let partner = partners.find(|one| one.adjustment().is_some_and(|points| points != 0.0))?;
+        self.record
+            .adjustment()
+            .is_none()
+            .then(|| format!("only partner {} has an adjustment", partner.name))
+    }
+}
