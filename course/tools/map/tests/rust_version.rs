@@ -1,6 +1,6 @@
-//! Checks that the manifests and the manual agree on the oldest supported Rust version.
+//! Checks that the manifests and the manual suit the supported versions of Rust.
 //!
-//! `course/check platforms/oldest-rust` compiles the workspace with that version.
+//! `course/check platforms/oldest-rust` compiles the workspace with the oldest one.
 
 use map::{assert_no_problems, read_file, tracked_files};
 
@@ -20,4 +20,26 @@ fn setup_instructions_name_the_rust_version() {
             "{page} should say: {requirement}"
         );
     }
+}
+
+/// Newer versions of cargo warn about any other entry before each of a student's builds.
+#[test]
+fn the_handout_uses_every_workspace_dependency() {
+    let root = read_file("Cargo.toml");
+    let manifests = tracked_files(&["*/Cargo.toml", ":!course"]);
+    let members: String = manifests.iter().map(|path| read_file(path)).collect();
+    let table = root
+        .lines()
+        .skip_while(|line| *line != "[workspace.dependencies]")
+        .skip(1)
+        .take_while(|line| !line.starts_with('['));
+    let mut unused = Vec::new();
+    for (name, _) in table.filter_map(|line| line.split_once(" = ")) {
+        if !members.contains(&format!("\n{name}.workspace"))
+            && !members.contains(&format!("\n{name} = {{ workspace"))
+        {
+            unused.push(name.to_string());
+        }
+    }
+    assert_no_problems("move these to the manifests that use them", &unused);
 }

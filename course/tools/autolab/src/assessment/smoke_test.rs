@@ -3,7 +3,7 @@
 
 use crate::options::Options;
 use crate::rust_version::RustVersion;
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
 use grade::GradingResult;
 use std::process::{Command, Stdio};
 
@@ -31,7 +31,10 @@ pub fn grade_one_test(options: &Options) -> Result<()> {
     }
     let output = command.output().context("cannot start cargo")?;
     let stdout = String::from_utf8_lossy(&output.stdout);
-    if GradingResult::parse(&stdout).is_some_and(|result| result.total_points() > 0.0) {
+    let result = GradingResult::parse(&stdout).unwrap_or_default();
+    let has_points = result.total_points() > 0.0;
+    // If only the simulator fails, the test passes in real time, and a note says so.
+    if has_points && result.tests.iter().all(|test| test.reason.is_none()) {
         return Ok(());
     }
     let text = format!("{stdout}{}", String::from_utf8_lossy(&output.stderr));
@@ -41,5 +44,10 @@ pub fn grade_one_test(options: &Options) -> Result<()> {
     {
         eprintln!("{note}");
     }
-    bail!("a correct solution got no points (see above), so nothing was written")
+    ensure!(
+        has_points,
+        "a correct solution got no points (see above), so nothing was written"
+    );
+    eprintln!("warning: the test passed, but read its note above before you use the autograder.");
+    Ok(())
 }
