@@ -374,6 +374,7 @@ impl ClassRun<'_> {
                 grade_book: self.grade_book,
                 autolab: AutolabImport::new(self.data, autolab_export, options)?,
                 reviewer,
+                corrections: &self.corrections,
                 question_lines: format_questions(&questions, &self.corrections)?,
                 scheme: self.scheme,
                 policy: self.data.policy,
@@ -612,7 +613,7 @@ fn print_final_report(
             path.display()
         );
         let explanation =
-            "A later line overrides earlier ones. Its points are those before scaling.";
+            "A later line overrides earlier ones. The lines have points, which are not scaled.";
         console.print_lines(&[String::new(), heading, explanation.to_string()])?;
         console.print_lines(&output.question_lines)?;
     }

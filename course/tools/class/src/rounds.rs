@@ -107,7 +107,7 @@ impl<'a> TestRounds<'a> {
                     output.write_feedback(student)?;
                     let grade = output.grade(student);
                     if results.is_some()
-                        && !record.is_comparing_attempts()
+                        && !record.needs_more_tests()
                         && grade.status != Status::Pending
                     {
                         lines.push(describe_result(&grade));

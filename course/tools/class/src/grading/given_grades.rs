@@ -42,6 +42,9 @@ pub struct ClassRules {
 pub struct GivenGrade {
     /// The computed points, even if a grade in the course system overrode them.
     pub points: f64,
+    /// Whether the points rest on an assumed reading of a doubt.
+    #[serde(default)]
+    pub has_assumption: bool,
     /// The last score that the grade book showed, and those offered for import since. An import may
     /// replace any of them. The list is empty if the grade book has a grade of its own.
     expected_scores: Vec<f64>,
@@ -70,6 +73,7 @@ impl GivenGrade {
         GivenGrade {
             points,
             expected_scores: [points].into_iter().chain(scaled_grade).collect(),
+            has_assumption: false,
             basis: None,
         }
     }
@@ -149,21 +153,30 @@ impl GivenGrades<'_> {
             .find(&record.name)
             .is_some_and(|one| one.is_unreviewed(points) && !grade.notes.is_empty());
         let previous = self.students.remove(&record.name).unwrap_or_default();
-        let mut expected_scores = match self.existing_score(student) {
+        let existing = self.existing_score(student);
+        let entered = existing.filter(|&score| !previous.is_expected(score));
+        let mut expected_scores = match existing {
             Some(existing) if previous.is_expected(existing) => {
                 previous.scores_since(existing).to_vec()
             }
             Some(existing) => vec![existing],
             None => previous.expected_scores,
         };
-        expected_scores.extend(self.score_to_import(record, grade));
-        if grade.overridden_points.is_some() {
+        let score = self.score_to_import(record, grade);
+        expected_scores.extend(score);
+        // An entered grade stands even if an assumption happens to give the same one.
+        let equals_assumed_score = record.has_assumption
+            && entered
+                .zip(score)
+                .is_some_and(|(entered, score)| is_same_score(entered, score));
+        if grade.overridden_points.is_some() || equals_assumed_score {
             expected_scores.clear();
         }
         expected_scores.dedup_by(|a, b| is_same_score(*a, *b));
         let given = GivenGrade {
             points,
             expected_scores,
+            has_assumption: record.has_assumption,
             basis: (!stays_unreviewed).then(|| self.describe_basis(record)),
         };
         self.students.insert(record.name.clone(), given);

@@ -195,7 +195,7 @@ impl Grade {
         scheme: &GradingScheme,
     ) -> Grade {
         let failure = results.filter(|results| results.scores.is_none());
-        let results = results.filter(|_| !record.is_comparing_attempts());
+        let results = results.filter(|_| !record.needs_more_tests());
         let mut grade = Grade {
             student: record.name.clone(),
             emails: record.emails.clone(),
@@ -207,11 +207,11 @@ impl Grade {
             notes.push("excused".to_string());
             Status::Excused
         } else if let Some(doubt) = &record.doubt
-            && !record.is_comparing_attempts()
+            && !record.needs_more_tests()
         {
             notes.push(format!("needs a correction: {}", doubt.fact));
             Status::NeedsCorrection
-        } else if !record.has_submission() && !record.is_comparing_attempts() {
+        } else if !record.has_submission() && !record.needs_more_tests() {
             notes.push("nothing was submitted".to_string());
             match record.corrections.adjustment {
                 Some(_) => Status::Graded,
@@ -283,7 +283,7 @@ impl Grade {
             if policy.has_late_penalty && matches!(lateness, Lateness::Days(1..)) {
                 let percent = round(policy.penalty_percent(lateness));
                 points = round(points * policy.kept_fraction(lateness));
-                let note = format!("{lateness}, which costs {percent}%");
+                let note = format!("{}, which costs {percent}%", attempt.describe_lateness());
                 self.calculation_steps
                     .push(format!("{note}: {points} points"));
                 notes.push(note);
@@ -399,7 +399,7 @@ fn describe_graded_submission(record: &StudentRecord, policy: &LatePolicy) -> Op
     let is_listed = |attempt: &&Attempt| attempt.submission.identity.fingerprint.is_some();
     let count = record.attempts.iter().filter(is_listed).count();
     let has = |decision| record.attempts.iter().any(|a| a.decision == decision);
-    if count < 2 || record.harmless_doubt.is_some() {
+    if count < 2 || record.has_assumption {
         None
     } else if has(Decision::OtherAccountAssigned)
         || has(Decision::Discarded)

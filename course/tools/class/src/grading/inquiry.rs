@@ -55,16 +55,17 @@ impl Inquiry<'_> {
                     continue;
                 }
             };
-            if !is_choice(&doubt, &answers) {
-                for mut record in (self.rebuild)(&students, &answers[0].lines)? {
-                    let student = record.student;
-                    record.harmless_doubt = Some(doubt.fact.clone());
-                    ledger.records[student] = record;
-                }
-            }
             let names =
                 Vec::from_iter(students.iter().map(|&one| ledger.records[one].name.clone()));
-            questions.extend(Question::new(abbreviate_names(&names), &doubt, answers));
+            if let Some(question) = Question::new(abbreviate_names(&names), &doubt, &answers) {
+                questions.push(question);
+                continue;
+            }
+            for mut record in (self.rebuild)(&students, &answers[0].lines)? {
+                let student = record.student;
+                record.has_assumption = true;
+                ledger.records[student] = record;
+            }
         }
         let unowned = 0..ledger.unowned.len();
         let about_owners =
@@ -133,7 +134,7 @@ impl Inquiry<'_> {
         let doubt = Doubt::new(unowned.source.clone(), [Reading::assigning(&file, &[])])
             .with_advice("If it is another student's work, put that name in the line.");
         answers.extend(self.try_readings(ledger, &[], &doubt.readings, &[], 1)?);
-        Ok(Question::new(file, &doubt, answers))
+        Ok(Question::new(file, &doubt, &answers))
     }
 
     /// Returns what each of the `readings` gives the `students`, after the `earlier` lines. If a

@@ -4,13 +4,17 @@ use crate::ledger::corrections_table::{CorrectionsTable, NewLine};
 use crate::ledger::doubt::Doubt;
 use anyhow::Result;
 
+const MAX_LINE_CHARS: usize = 100;
+
+/// The indentation of a sentence's later lines. The lines to copy are indented further.
+const CONTINUATION_INDENT: &str = "      ";
+
 /// A fact, and the grades that its readings give.
 pub struct Question {
     /// The students or the file that the question is about.
     subject: String,
-    fact: String,
+    doubt: Doubt,
     answers: Vec<Answer>,
-    advice: Option<&'static str>,
 }
 
 /// Lines for `corrections.csv`, and the grades that they were found to give.
@@ -29,7 +33,7 @@ pub enum Outcome {
     /// A grade on the grade book's scale.
     Grade(f64),
     NoGrade,
-    /// Yet another fact is open.
+    /// The grade depends on a further question.
     Undecided,
 }
 
@@ -62,12 +66,11 @@ impl Answer {
 
 impl Question {
     /// Returns `None` unless the `answers` to `doubt` are a choice between grades.
-    pub fn new(subject: String, doubt: &Doubt, answers: Vec<Answer>) -> Option<Question> {
-        is_choice(doubt, &answers).then(|| Question {
+    pub fn new(subject: String, doubt: &Doubt, answers: &[Answer]) -> Option<Question> {
+        is_choice(doubt, answers).then(|| Question {
             subject,
-            fact: doubt.fact.clone(),
-            answers,
-            advice: doubt.advice,
+            doubt: doubt.clone(),
+            answers: answers.to_vec(),
         })
     }
 }
@@ -91,22 +94,41 @@ pub fn format_questions(questions: &[Question], table: &CorrectionsTable) -> Res
     let mut lines = Vec::new();
     for question in questions {
         lines.push(String::new());
-        lines.push(format!("  {}: {}", question.subject, question.fact));
+        let doubt = &question.doubt;
+        let heading = format!("{}: {}", question.subject, doubt.fact);
+        if doubt.stays_on_one_line {
+            lines.push(format!("  {heading}"));
+        } else {
+            lines.extend(wrap_sentence("  ", &heading));
+        }
         for answer in &question.answers {
-            lines.push(format!(
-                "    If {}, then {}:",
-                answer.condition,
-                answer.describe_outcomes()
-            ));
+            let outcomes = answer.describe_outcomes();
+            let sentence = format!("If {}, then {outcomes}:", answer.condition);
+            lines.extend(wrap_sentence("    ", &sentence));
             for line in &answer.merge_lines() {
                 lines.push(format!("        {}", widened.format_line(line)?));
             }
         }
-        lines.extend(question.advice.map(|advice| format!("    {advice}")));
+        lines.extend(doubt.advice.map(|advice| format!("    {advice}")));
     }
     let header = widened.format_header()?;
     if header != table.format_header()? {
         lines.insert(0, format!("First change the file's header to: {header}"));
     }
     Ok(lines)
+}
+
+/// Breaks `sentence` into lines at spaces. The first line starts with `indent`.
+fn wrap_sentence(indent: &str, sentence: &str) -> Vec<String> {
+    let mut lines: Vec<String> = Vec::new();
+    for word in sentence.split(' ') {
+        match lines.last_mut() {
+            None => lines.push(format!("{indent}{word}")),
+            Some(line) if line.chars().count() + 1 + word.chars().count() <= MAX_LINE_CHARS => {
+                *line += &format!(" {word}");
+            }
+            Some(_) => lines.push(format!("{CONTINUATION_INDENT}{word}")),
+        }
+    }
+    lines
 }

@@ -60,7 +60,7 @@ impl Reviewer<'_> {
             return Err(Obstacle::Untested(Box::new(attempt.clone())));
         }
         let tests = computed.test_results.as_ref();
-        let case = Case {
+        let review = GradeReview {
             stored: self.stored,
             given,
             policy: given.policy,
@@ -72,21 +72,21 @@ impl Reviewer<'_> {
             tests: tests.map(TestSummary::new).unwrap_or_default(),
         };
         let mut grade = computed.clone();
-        grade.notes = case.list_notes();
-        if let Some(points) = case.find_standing_points()? {
+        grade.notes = review.list_notes();
+        if let Some(points) = review.find_standing_points()? {
             grade.override_points(points, given.scheme);
-            grade.notes.push(case.describe_standing_grade(points));
-        } else if grade.status != Status::Excused && !case.is_confirmed() {
+            grade.notes.push(review.describe_standing_grade(points));
+        } else if grade.status != Status::Excused && !review.is_confirmed() {
             // Updating the lab takes away no grade that an earlier release gave.
             let previous = given.find(&record.name);
-            if previous.is_some_and(|one| one.is_unreviewed(case.points)) {
-                if case.check().is_err() {
+            if previous.is_some_and(|one| one.is_unreviewed(review.points)) {
+                if review.check().is_err() {
                     grade.notes.push(
                         "another upload may earn more, but an earlier release's grade stays".into(),
                     );
                 }
             } else {
-                case.check()?;
+                review.check()?;
             }
         }
         Ok(grade)
@@ -94,7 +94,7 @@ impl Reviewer<'_> {
 }
 
 /// The review of one student's grade.
-struct Case<'a> {
+struct GradeReview<'a> {
     stored: &'a StoredTestResults,
     given: &'a GivenGrades<'a>,
     policy: &'a LatePolicy,
@@ -108,7 +108,7 @@ struct Case<'a> {
     tests: TestSummary,
 }
 
-impl Case<'_> {
+impl GradeReview<'_> {
     fn check(&self) -> Result<(), Obstacle> {
         self.check_other_uploads()?;
         self.check_partners()?;

@@ -2,6 +2,7 @@
 
 use crate::import::matching::AuthorClaim;
 use crate::ledger::corrections::{Corrected, UploadVerdict};
+use crate::ledger::corrections_table::FIRST_TRIAL_LINE;
 use crate::model::lateness::{Lateness, LatenessFinding};
 use crate::model::lms;
 use crate::model::submission::{Contents, LazyContents, Submission};
@@ -80,6 +81,15 @@ impl Attempt {
         match self.late_finding.lateness {
             Lateness::Unknown => self.file.clone(),
             lateness => format!("{} ({lateness})", self.file),
+        }
+    }
+
+    /// Describes a late upload. If unknown days cannot affect the grade, the fewest are assumed.
+    pub fn describe_lateness(&self) -> String {
+        let lateness = self.late_finding.lateness;
+        match &self.corrected_days_late {
+            Some(days) if days.line >= FIRST_TRIAL_LINE => format!("at least {lateness}"),
+            _ => lateness.to_string(),
         }
     }
 

@@ -49,8 +49,7 @@ impl UploadChooser<'_> {
     ///
     /// # Errors
     ///
-    /// Returns a doubt if it is unclear which attempt to grade, and the
-    /// answer could change the grade.
+    /// Returns a doubt if it is unclear which attempt to grade.
     pub fn choose(&self, attempts: &mut [Attempt]) -> Result<Choice, Doubt> {
         let choice = match self.instructors_choice {
             Some(index) => {
@@ -82,8 +81,7 @@ impl UploadChooser<'_> {
         Ok(choice)
     }
 
-    /// Returns a doubt if late penalties apply and it is not known how many
-    /// days late `attempt` is.
+    /// Returns a doubt if late penalties apply and it is not known how many days late `attempt` is.
     pub fn check_penalty_is_known(&self, attempt: &Attempt) -> Result<(), Doubt> {
         if !self.policy.has_late_penalty {
             return Ok(());
@@ -336,8 +334,7 @@ impl UploadChooser<'_> {
         Err(Doubt::about_whether_it_counts(fact, attempt))
     }
 
-    /// Returns a doubt if one of the attempts at the indexes `open` may have
-    /// been made by someone other than this student.
+    /// Returns a doubt if one of the attempts at the indexes `open` may be another student's.
     fn check_ownership(&self, attempts: &[Attempt], open: &[usize]) -> Result<(), Doubt> {
         let mut unassigned = Vec::new();
         for attempt in open.iter().map(|&index| &attempts[index]) {

@@ -6,7 +6,7 @@ use crate::ledger::attempt::Attempt;
 use crate::ledger::corrections_table::{GROUP_SEPARATOR, NO_STUDENT, NewLine};
 use crate::model::lateness::{LatePolicy, Lateness};
 
-/// The most numbers of days that a question lists, apart from the highest possible one.
+/// How many answers a question about lateness offers, besides the one with the most days.
 const MAX_LISTED_DAYS: usize = 12;
 
 /// A fact that the exports and the corrections leave open.
@@ -18,6 +18,8 @@ pub struct Doubt {
     pub advice: Option<&'static str>,
     /// Whether a missing upload could give a grade that none of the readings gives.
     pub lacks_upload: bool,
+    /// Whether the fact is printed without wrapping, as earlier releases printed it.
+    pub stays_on_one_line: bool,
 }
 
 /// One way to settle a doubt.
@@ -87,6 +89,7 @@ impl Doubt {
             readings: readings.into(),
             advice: None,
             lacks_upload: false,
+            stays_on_one_line: false,
         }
     }
 
@@ -125,6 +128,7 @@ impl Doubt {
             readings: vec![Reading::discarding(attempt)],
             advice: Some("To have it graded, download it instead of adding a line."),
             lacks_upload: true,
+            stays_on_one_line: false,
         }
     }
 

@@ -72,16 +72,16 @@ pub struct StudentRecord {
     pub excused_by: Option<String>,
     /// What has to be settled before the student can get a grade, if anything.
     pub doubt: Option<Doubt>,
-    /// The fact of a doubt whose readings all give the same grade. This record follows the first.
-    pub harmless_doubt: Option<String>,
+    /// Whether the record assumes the first reading of a doubt, because all give the same grade.
+    pub has_assumption: bool,
     /// `None` unless the roster is Autolab's grade export.
     pub autolab: Option<AutolabFormula>,
     pub corrections: StudentCorrections,
 }
 
 impl StudentRecord {
-    /// Returns whether it depends on further tests which attempt counts.
-    pub fn is_comparing_attempts(&self) -> bool {
+    /// Returns whether an attempt has to be tested before the grade is final.
+    pub fn needs_more_tests(&self) -> bool {
         self.untested.is_some()
     }
 
@@ -173,7 +173,7 @@ impl Ledger {
             let verdict = record.graded_attempt().and_then(|one| one.verdict.as_ref());
             let is_confirmed = verdict.is_some_and(|verdict| !verdict.is_legacy);
             let was_undecided = old.doubt.is_some() && old.graded_index.is_none();
-            let is_pending = record.is_comparing_attempts() || old.is_comparing_attempts();
+            let is_pending = record.needs_more_tests() || old.needs_more_tests();
             let is_settled =
                 record.excused_by.is_some() || is_confirmed || was_undecided || is_pending;
             if is_settled || graded_upload_id(record) == graded_upload_id(old) {
@@ -195,7 +195,10 @@ impl Ledger {
                 Some(old) => Reading::choosing(old),
                 None => Reading::discarding(attempt),
             };
-            record.doubt = Some(Doubt::new(fact, [Reading::choosing(attempt), as_before]));
+            record.doubt = Some(Doubt {
+                stays_on_one_line: true,
+                ..Doubt::new(fact, [Reading::choosing(attempt), as_before])
+            });
         }
     }
 }
@@ -280,7 +283,7 @@ impl LedgerBuilder<'_> {
         let verdict = instructors_choice.and_then(|index| attempts[index].verdict.as_ref());
         let mut record = StudentRecord {
             student,
-            harmless_doubt: None,
+            has_assumption: false,
             untested: choice.untested.map(|index| attempts[index].clone()),
             autolab: grade_book.and_then(|book| {
                 AutolabFormula::read(book, student, &attempts, &corrections, policy)

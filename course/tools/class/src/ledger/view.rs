@@ -98,7 +98,7 @@ fn describe_decision(record: &StudentRecord, attempt: &Attempt) -> (&'static str
         Decision::Counts | Decision::Undecided if is_excused => ("no", "excused"),
         Decision::Counts if record.instructors_choice_line.is_some() => ("yes", "chosen"),
         Decision::Counts if record.attempts.len() == 1 => ("yes", "only submission"),
-        Decision::Counts if record.is_comparing_attempts() => {
+        Decision::Counts if record.needs_more_tests() => {
             ("yes", "unless another attempt earns more")
         }
         Decision::Counts if record.is_chosen_by_points => ("yes", "most points"),

@@ -4,6 +4,7 @@ use crate::grading::grades::{Grade, GradingScheme, Status};
 use crate::grading::review::Reviewer;
 use crate::grading::test_results::{TestResults, TestVersion};
 use crate::import::grade_book::{ExistingGrade, GradeBook};
+use crate::ledger::corrections_table::CorrectionsTable;
 use crate::ledger::records::Ledger;
 use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::LatePolicy;
@@ -29,6 +30,7 @@ pub struct OutputWriter<'a> {
     /// `None` if the class does not use Autolab.
     pub autolab: Option<AutolabImport<'a>>,
     pub reviewer: Reviewer<'a>,
+    pub corrections: &'a CorrectionsTable,
     /// The text of the open questions.
     pub question_lines: Vec<String>,
     pub scheme: &'a GradingScheme,
@@ -62,8 +64,8 @@ impl OutputWriter<'_> {
     /// Returns the part of a student's feedback that is about the tests.
     fn test_feedback(&self, student: usize) -> Option<&str> {
         let results = self.test_results[student].as_ref()?;
-        let is_comparing = self.ledger.records[student].is_comparing_attempts();
-        (!is_comparing || results.scores.is_none()).then_some(&results.text)
+        let is_pending = self.ledger.records[student].needs_more_tests();
+        (!is_pending || results.scores.is_none()).then_some(&results.text)
     }
 
     pub fn grades(&self) -> Vec<Grade> {
@@ -103,6 +105,7 @@ impl OutputWriter<'_> {
         let report = Report::new(&ReportInput {
             title: &title,
             question_lines: &self.question_lines,
+            corrections: self.corrections,
             grades: &grades,
             ledger: self.ledger,
             solutions: self.solutions,
@@ -115,7 +118,7 @@ impl OutputWriter<'_> {
                 .grade_book
                 .and_then(|book| self.scheme.describe_scale_mismatch(book)),
             edits: results.list_discarded_edits(),
-        });
+        })?;
         results.write_output(REPORT_FILE, report.to_html())?;
         Ok(report)
     }

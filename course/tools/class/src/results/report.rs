@@ -4,13 +4,14 @@
 use crate::grading::failure_summary::{FailureCause, find_diagnosis};
 use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, Status, round};
 use crate::ledger::attempt::Decision;
-use crate::ledger::corrections_table::CORRECTIONS_FILE;
+use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::records::Ledger;
-use crate::ledger::view::abbreviate_names;
+use crate::ledger::view::{abbreviate_names, to_terminal_lines};
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::results::folder::feedback_file_name;
 use crate::tables::reader::Row;
 use crate::tables::writer::to_aligned_text;
+use anyhow::Result;
 use grade::escape_html;
 use handin::Solution;
 use std::cmp::Reverse;
@@ -33,6 +34,7 @@ pub struct ReportInput<'a> {
     pub title: &'a str,
     /// The text of the open questions.
     pub question_lines: &'a [String],
+    pub corrections: &'a CorrectionsTable,
     pub grades: &'a [Grade],
     pub ledger: &'a Ledger,
     pub solutions: &'a [Option<Solution>],
@@ -55,18 +57,18 @@ pub struct Report {
     title: String,
     graded_count: usize,
     summary: String,
-    /// The sections that have at least one row.
+    /// The sections that are not empty.
     sections: Vec<Section>,
 }
 
 #[derive(Default)]
 struct Section {
     title: &'static str,
-    /// A sentence above the table.
-    introduction: String,
     /// The headers, if the table has any.
     columns: &'static [&'static str],
     rows: Vec<Vec<Cell>>,
+    /// Text below the table, which keeps its lines so that they can be copied.
+    lines: Vec<String>,
     /// Whether the instructor has to act on it.
     is_urgent: bool,
     /// Whether the section is left out of the text report. Such a section is either long, or is
@@ -75,8 +77,6 @@ struct Section {
 }
 
 enum Cell {
-    /// Lines that keep their indentation.
-    Lines(Vec<String>),
     Text(String),
     /// A word or a number that must stay on one line.
     NoWrapText(String),
@@ -87,7 +87,7 @@ enum Cell {
 }
 
 impl Report {
-    pub fn new(input: &ReportInput<'_>) -> Report {
+    pub fn new(input: &ReportInput<'_>) -> Result<Report> {
         let ReportInput {
             grades,
             ledger,
@@ -107,22 +107,21 @@ impl Report {
             common_failures(grades),
             grade_table(grades, scheme),
             late_submissions(ledger),
-            missing_submissions(ledger),
+            missing_submissions(input)?,
             identical_submissions(ledger, input.solutions),
         ];
-        sections.retain(|section| !section.rows.is_empty());
-        Report {
+        sections.retain(|section| !section.rows.is_empty() || !section.lines.is_empty());
+        Ok(Report {
             title: input.title.to_string(),
             graded_count: points.len(),
             summary,
             sections,
-        }
+        })
     }
 
     pub fn to_text(&self) -> String {
         let format_cell = |cell: &Cell| match cell {
             Cell::Text(text) | Cell::NoWrapText(text) | Cell::StudentLink(text) => text.clone(),
-            Cell::Lines(lines) => lines.join(" "),
             Cell::CountWithBar(count) => {
                 format!("{count:>3} {}", "#".repeat(MAX_BAR_CHARS.min(*count)))
             }
@@ -135,10 +134,8 @@ impl Report {
                 rows.push(row.iter().map(format_cell).collect());
             }
             text += &format!("\n{}\n", section.title);
-            if !section.introduction.is_empty() {
-                text += &format!("  {}\n", section.introduction);
-            }
             text += &to_aligned_text(&rows);
+            text += &to_terminal_lines(&section.lines);
         }
         text
     }
@@ -153,9 +150,6 @@ impl Report {
                 ""
             };
             html += &format!("<section{class}>\n<h2>{}</h2>\n", section.title);
-            if !section.introduction.is_empty() {
-                html += &format!("<p>{}</p>\n", escape_html(&section.introduction));
-            }
             html += "<table>\n";
             if !section.columns.is_empty() {
                 html += &format!("<tr><th>{}\n", section.columns.join("<th>"));
@@ -164,7 +158,12 @@ impl Report {
                 let cells: String = row.iter().map(|cell| self.cell_html(cell)).collect();
                 html += &format!("<tr>{cells}\n");
             }
-            html += "</table>\n</section>\n";
+            html += "</table>\n";
+            if !section.lines.is_empty() {
+                let escaped = Vec::from_iter(section.lines.iter().map(|line| escape_html(line)));
+                html += &format!("<pre>{}</pre>\n", escaped.join("\n"));
+            }
+            html += "</section>\n";
         }
         PAGE_TEMPLATE
             .replace("@TITLE@", &self.title)
@@ -174,10 +173,6 @@ impl Report {
     fn cell_html(&self, cell: &Cell) -> String {
         match cell {
             Cell::Text(text) => format!("<td>{}", escape_html(text)),
-            Cell::Lines(lines) => {
-                let escaped = Vec::from_iter(lines.iter().map(|line| escape_html(line)));
-                format!("<td><pre>{}</pre>", escaped.join("\n"))
-            }
             Cell::NoWrapText(text) => format!("<td class=label>{}", escape_html(text)),
             Cell::StudentLink(name) => {
                 let url = percent_encode(&feedback_file_name(name));
@@ -205,18 +200,16 @@ fn summarize(points: &[f64], student_count: usize, scheme: &GradingScheme) -> St
     summary
 }
 
-fn open_questions(lines: &[String]) -> Section {
-    let questions = lines
-        .split(String::is_empty)
-        .filter(|lines| !lines.is_empty());
+fn open_questions(question_lines: &[String]) -> Section {
+    let mut lines = question_lines.to_vec();
+    if !lines.is_empty() {
+        let advice =
+            format!("Add one answer to each at the end of {CORRECTIONS_FILE}, and run again.");
+        lines.insert(0, advice);
+    }
     Section {
         title: "Open questions",
-        introduction: format!(
-            "Add one answer to each at the end of {CORRECTIONS_FILE}, and run again."
-        ),
-        rows: questions
-            .map(|lines| vec![Cell::Lines(lines.to_vec())])
-            .collect(),
+        lines,
         is_urgent: true,
         is_html_only: true,
         ..Section::default()
@@ -473,7 +466,7 @@ fn late_submissions(ledger: &Ledger) -> Section {
             let text = match attempt.decision {
                 Decision::TooLate => format!("{lateness}, not accepted"),
                 Decision::Counts | Decision::Undecided if lateness.is_late() => {
-                    lateness.to_string()
+                    attempt.describe_lateness()
                 }
                 _ => continue,
             };
@@ -496,8 +489,12 @@ fn late_submissions(ledger: &Ledger) -> Section {
     }
 }
 
-fn missing_submissions(ledger: &Ledger) -> Section {
-    let records = ledger.records.iter().filter(|one| !one.has_submission());
+fn missing_submissions(input: &ReportInput<'_>) -> Result<Section> {
+    let records = input
+        .ledger
+        .records
+        .iter()
+        .filter(|one| !one.has_submission());
     let rows = records.map(|record| {
         let grade = match (&record.excused_by, &record.corrections.adjustment) {
             (Some(_), _) => "excused".to_string(),
@@ -506,16 +503,38 @@ fn missing_submissions(ledger: &Ledger) -> Section {
         };
         vec![Cell::Text(record.name.clone()), Cell::Text(grade)]
     });
-    Section {
+    Ok(Section {
         title: "No submission",
-        introduction: format!(
-            "To give 0, add a line to {CORRECTIONS_FILE} with the student and 0 under \
-             \"adjustment\"."
-        ),
         columns: &["student", "grade"],
         rows: rows.collect(),
+        lines: offer_zeros(input)?,
         ..Section::default()
+    })
+}
+
+/// Returns the corrections that give 0 for missing work, below a sentence that explains them.
+fn offer_zeros(input: &ReportInput<'_>) -> Result<Vec<String>> {
+    let mut table = input.corrections.clone();
+    let mut lines = Vec::new();
+    for grade in input.grades {
+        // A note means that the course system may have the student's grade or upload.
+        if grade.status == Status::NoSubmission && grade.notes.is_empty() {
+            let line = vec![
+                ("student", grade.student.clone()),
+                ("adjustment", "0".into()),
+            ];
+            lines.push(format!("        {}", table.format_line(&line)?));
+        }
     }
+    let header = table.format_header()?;
+    if header != input.corrections.format_header()? {
+        lines.insert(0, format!("  The file then needs the header {header}"));
+    }
+    if !lines.is_empty() {
+        let advice = format!("  To give 0, add the student's line to {CORRECTIONS_FILE}:");
+        lines.insert(0, advice);
+    }
+    Ok(lines)
 }
 
 /// Lists the students who have the same code in different submissions. A group's members share one

@@ -74,7 +74,6 @@ fn corrections_change_grades_without_regrading() {
         class.write_corrections(format!("{header}\n{lines}\n"));
         // The cases are independent, so none is compared with the grade before it.
         class.write("results/given-grades.json", "{}");
-        class.write("results/premises.json", "{}");
         class.run(&[]).unwrap();
         assert_eq!(class.points(), ["10", points], "{lines}");
         assert_eq!(class.grader_process_line("Ben Cole"), process);

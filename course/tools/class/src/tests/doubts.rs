@@ -94,25 +94,13 @@ fn gradescopes_scores_show_whether_an_upload_may_earn_more() {
 }
 
 #[test]
-fn a_drop_that_nothing_explains_stays_a_question() {
-    let class = TestClass::new("");
-    class.submit_script("anna/raft.rs", "points=$(cat \"$class/points\")");
-    class.write("points", "10");
-    class.run(&[]).unwrap();
-    class.write("points", "5");
-    for args in [&["--again", "anna"][..], &[]] {
-        let output = class.run_expecting_question(args);
-        assert_contains(&output, "anna: an earlier run gave 10");
-    }
-}
-
-#[test]
 fn a_doubtful_grade_of_an_earlier_release_stays_and_is_listed() {
     let class = autolab_class(2, 4, 4);
+    class.submit("a@x.edu_1_raft.rs", 9);
     class.run(&["--attempt", "latest"]).unwrap();
     fs::remove_file(class.path("results/given-grades.json")).unwrap();
     let output = class.run(&["--forget", "attempt"]).unwrap();
-    assert_contains(&output, "could earn more");
+    assert_contains(&output, "an earlier release's grade stays");
     assert_eq!(class.points(), ["4"]);
 }
 
@@ -188,13 +176,6 @@ fn starter_code_does_not_replace_on_time_work_and_broken_code_does_so_only_with_
 }
 
 #[test]
-fn the_column_that_an_import_created_is_read_without_being_named() {
-    let class = TestClass::new("Name,Lab 2A quiz,Lab 2A (88)\nanna,1,9\n");
-    class.submit("anna/raft.rs", 7);
-    class.run_expecting_note(&[], "the course system's 9 stays");
-}
-
-#[test]
 fn a_grade_gets_a_note_after_its_upload_goes_to_another_student() {
     let class = TestClass::new("Name,Lab\nanna,\nben,\n");
     class.submit("anna/raft.rs", 7);
@@ -234,7 +215,7 @@ fn a_partners_later_upload_is_a_question() {
 }
 
 #[test]
-fn the_last_grade_follows_a_student_whose_name_changes() {
+fn an_unexplained_drop_stays_a_question_even_if_the_students_name_changes() {
     for students in ["Anna Cole,abell", "Anna Bell,abell\nAnna Bell,abell2"] {
         let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit_script("abell/raft.rs", "points=$(cat \"$class/points\")");
@@ -242,8 +223,12 @@ fn the_last_grade_follows_a_student_whose_name_changes() {
         class.run(&[]).unwrap();
         class.write("points", "5");
         class.write("roster.csv", format!("Name,Login\n{students}\n"));
-        let output = class.run_expecting_question(&["--again", "abell"]);
-        assert_contains(&output, "an earlier run gave 10");
+        for args in [&["--again", "abell"][..], &[]] {
+            assert_contains(
+                &class.run_expecting_question(args),
+                "an earlier run gave 10",
+            );
+        }
     }
 }
 
@@ -307,4 +292,27 @@ fn work_that_arrives_replaces_the_zero_for_missing_work() {
     class.append_correction(&[("student", "ben"), ("adjustment", "1")]);
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["0", "6"]);
+}
+
+#[test]
+fn a_grade_that_was_entered_for_work_of_unknown_lateness_stays_in_every_run() {
+    for entered in ["7.5", "8", "9"] {
+        let class = TestClass::new(&format!("Name,Lab 2A\nAnna Bell,{entered}\n"));
+        class.submit("bellanna_LATE_1_100_raft.rs", 10);
+        for _ in 0..3 {
+            class.run(&["--late-rule"]).unwrap();
+            assert_eq!(class.points(), [entered]);
+            assert!(class.imports().is_empty());
+        }
+        assert_contains(&class.read_result("Anna Bell.txt"), "at least 1 day late");
+        class.submit("bellanna_LATE_1_101_raft-1.rs", 9);
+        class.run_expecting_question(&["--attempt", "latest"]);
+    }
+}
+
+#[test]
+fn an_excused_students_ungraded_upload_gets_no_note() {
+    let class = TestClass::with_files("Name,Lab 2A\nanna,Needs Grading\n", &["anna/raft.rs"]);
+    class.write_corrections("student,excused\nanna,yes\n");
+    assert!(!class.run(&[]).unwrap().contains("Notes"));
 }

@@ -152,16 +152,6 @@ fn full_marks_scale_to_the_maximum_and_extra_credit_comes_on_top() {
 }
 
 #[test]
-fn a_grade_that_moodle_would_reject_fails_the_run() {
-    let class = TestClass::new(
-        "Identifier,Full name,Status,Grade,Maximum grade\nParticipant 1,anna,Submitted,,5\n",
-    );
-    class.submit("anna/raft.rs", 8);
-    assert_contains(&class.run(&[]).unwrap_err(), "pass --full-marks 5");
-    class.run(&["--full-marks", "5"]).unwrap();
-}
-
-#[test]
 fn an_excused_mark_is_never_overwritten() {
     let class = TestClass::new("Name,Lab\na,EX\nb,\nc,Needs Grading\nd,befreit\n");
     for name in ["a", "b", "c", "d"] {
@@ -221,7 +211,7 @@ fn a_groups_feedback_does_not_reveal_one_members_grade() {
     class.run(&[]).unwrap();
     assert_contains(&moodle_feedback(&class, 7), "Grade: 5\n");
     class.write_corrections("student,adjustment,comment\nBen Cole,-1,private\n");
-    class.run_expecting_note(&[], "only partner Ben Cole");
+    class.run(&[]).unwrap();
     let feedback = moodle_feedback(&class, 7);
     assert!(!feedback.contains("Grade:") && !feedback.contains("private"));
 }

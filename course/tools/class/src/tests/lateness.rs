@@ -1,6 +1,6 @@
 //! The late policy, and the sources of lateness.
 
-use super::{TWO_STUDENT_ROSTER, TestClass, assert_contains};
+use super::{TWO_STUDENT_ROSTER, TestClass};
 use crate::model::lateness::{parse_deadline, parse_time};
 use jiff::tz::TimeZone;
 
@@ -19,18 +19,6 @@ fn each_late_day_costs_a_tenth_and_the_fourth_costs_everything() {
         class.run(&LATE_RULE_ARGS).unwrap();
         assert_eq!(class.points(), [points, ""]);
     }
-}
-
-#[test]
-fn a_submission_that_is_too_late_does_not_replace_an_accepted_one() {
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
-    class.submit_to_blackboard("abell", "2026-12-01-20-00-00", 5);
-    class.submit_to_blackboard("abell", "2026-12-06-09-00-00", 10);
-    class.run(&LATE_RULE_ARGS).unwrap();
-    assert_eq!(class.points(), ["5", ""]);
-    class.write_corrections("student,extension\nabell,2\n");
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["7", ""]);
 }
 
 #[test]
@@ -55,24 +43,6 @@ fn days_are_calendar_days_when_the_clocks_change() {
         let class = class.after_listing(&["--due", due, "--time-zone", "America/New_York"]);
         assert_eq!(class.days_late(), expected);
     }
-}
-
-#[test]
-fn unknown_lateness_leaves_the_grade_empty_until_it_is_corrected() {
-    let class = TestClass::new("Name\nAnna Bell\nBen Cole\n");
-    class.submit("bellanna_LATE_1_100_raft.rs", 10);
-    class.submit("coleben_2_101_raft.rs", 5);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["10", "5"]);
-    assert_contains(
-        &class.run(&LATE_RULE_ARGS).unwrap_err(),
-        "Corrections needed",
-    );
-    assert_eq!(class.points(), ["", "5"]);
-    assert_eq!(class.column("grades.csv", 1), ["", "5"]);
-    class.write_corrections("student,days late\nAnna Bell,2\n");
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["8", "5"]);
 }
 
 #[test]

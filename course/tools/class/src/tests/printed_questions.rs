@@ -20,6 +20,30 @@ pub struct PrintedAnswer {
     pub lines: String,
 }
 
+/// Checks the width of the questions in `output`, and puts each of their sentences on one line.
+pub fn join_wrapped_sentences(output: &str) -> String {
+    let start = output.find("\nQuestions. ").unwrap_or(output.len());
+    let (report, questions) = output.split_at(start);
+    let mut text = report.to_string();
+    for line in questions.lines() {
+        let indent = line.len() - line.trim_start().len();
+        // A line with a single long file name cannot be wrapped.
+        if (2..=6).contains(&indent)
+            && line.trim().contains(' ')
+            && !line.contains("an earlier release graded")
+        {
+            assert!(line.chars().count() <= 100, "{line}");
+        }
+        if indent == 6 {
+            text.pop();
+            text += &format!(" {}\n", line.trim_start());
+        } else {
+            text += &format!("{line}\n");
+        }
+    }
+    text
+}
+
 pub fn parse_questions(output: &str) -> Vec<PrintedQuestion> {
     let Some((_, text)) = output.split_once("\nQuestions. ") else {
         return Vec::new();

@@ -31,9 +31,9 @@ fn the_report_shows_late_missing_and_identical_submissions() {
     let page = class.read_result("report.html");
     for part in [
         "4 of 5 students have a score. Mean 5.5, median 5.5, where full marks are 10.",
-        "<pre>  x: it matches no student on the roster",
+        "\n  x: it matches no student on the roster",
         "<td>b<td>late by an unknown number of days",
-        "0 under \"adjustment\".</p>\n<table>\n<tr><th>student<th>grade\n<tr><td>c<td>none\n",
+        "<tr><th>student<th>grade\n<tr><td>c<td>none\n",
         "<td>a; b\n</table>",
     ] {
         assert_contains(&page, part);
@@ -164,4 +164,17 @@ fn a_reason_that_is_too_long_for_a_cell_is_cut() {
     let rows = parse_table(&workbook, |_| 0).unwrap().rows;
     assert_eq!(rows[1][0], "007");
     assert_eq!(rows[1][3], "é".repeat(32_767));
+}
+
+#[test]
+fn the_offered_line_gives_zero_only_for_missing_work() {
+    let class = TestClass::new("Name,Lab 2A\nanna,\n\"Cole, Ben\",\ncara,EX\ndev,7\n");
+    class.submit("anna/raft.rs", 5);
+    let output = class.run(&[]).unwrap();
+    let (_, offer) = output.split_once("line to corrections.csv:\n").unwrap();
+    let (lines, _) = offer.split_once("\n\n").unwrap();
+    assert_eq!(lines.lines().count(), 1);
+    class.write_corrections(class.read_result("corrections.csv") + lines);
+    assert!(!class.run(&[]).unwrap().contains("To give 0"));
+    assert_eq!(class.points(), ["5", "0", "", ""]);
 }

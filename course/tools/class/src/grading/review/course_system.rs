@@ -1,6 +1,6 @@
 //! Decides whether a grade that the course system already has stands, or is replaced.
 
-use super::Case;
+use super::GradeReview;
 use crate::grading::applied_corrections::Column;
 use crate::grading::grades::round;
 use crate::import::grade_book::is_same_score;
@@ -8,7 +8,7 @@ use crate::ledger::attempt::Decision;
 use crate::ledger::doubt::Doubt;
 use grade::GradingResult;
 
-impl Case<'_> {
+impl GradeReview<'_> {
     /// Returns the points of a grade in the course system that stands instead of the computed one.
     pub(super) fn find_standing_points(&self) -> Result<Option<f64>, Doubt> {
         if self.is_zeroed() {
@@ -48,12 +48,20 @@ impl Case<'_> {
             return "the student is zeroed in Autolab".to_string();
         }
         let scheme = self.given.scheme;
+        let note = format!("the course system's {} stays", scheme.to_grade(points));
+        if self.is_locked() || self.record.has_assumption {
+            return format!("{note} until you change it there");
+        }
         format!(
-            "the course system's {} stays. To replace it with {}, put {} under \"confirmed\"",
-            scheme.to_grade(points),
+            "{note}. To replace it with {}, put {} under \"confirmed\"",
             scheme.to_grade(self.points),
             self.points
         )
+    }
+
+    pub(super) fn is_locked(&self) -> bool {
+        let book = self.given.grade_book;
+        book.is_some_and(|book| book.is_locked(self.record.student))
     }
 
     fn is_zeroed(&self) -> bool {
@@ -97,11 +105,13 @@ impl Case<'_> {
             && new_corrections.contains(&Column::Adjustment)
         {
             return Some(format!(
-                "there is also a new adjustment of {points:+} of the {} points",
+                "there is also a new adjustment of {points:+} points (out of {})",
                 self.max_points()
             ));
         }
-        if previous.is_some_and(|one| one.points != self.points) && !new_corrections.is_empty() {
+        if previous.is_some_and(|one| one.points != self.points && !one.has_assumption)
+            && !new_corrections.is_empty()
+        {
             return Some("there is also a new correction".to_string());
         }
         let graded = self.record.graded_attempt()?;

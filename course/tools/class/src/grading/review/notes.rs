@@ -1,6 +1,6 @@
 //! Collects what is worth knowing about a grade, but offers no choice between grades.
 
-use super::Case;
+use super::GradeReview;
 use super::course_system::points_for_shared_tests;
 use crate::grading::grades::{Status, round};
 use crate::import::grade_book::is_same_score;
@@ -9,11 +9,9 @@ use crate::ledger::attempt_rule::is_more;
 use crate::model::lateness::Lateness;
 use crate::model::submission::UNCOMMITTED_VERSION;
 
-impl Case<'_> {
+impl GradeReview<'_> {
     pub(super) fn list_notes(&self) -> Vec<String> {
-        let harmless = self.record.harmless_doubt.as_ref();
         let mut notes = vec![
-            harmless.map(|fact| format!("{fact}, which does not affect the grade")),
             self.find_locked_grade(),
             self.find_tweak(),
             self.find_score_without_grade(),
@@ -30,7 +28,6 @@ impl Case<'_> {
                 self.find_unused_code(graded),
                 self.find_missing_upload(graded),
                 self.find_gap_in_uploads(graded),
-                self.find_partners_adjustment(),
             ]);
         }
         notes.into_iter().flatten().collect()
@@ -39,10 +36,7 @@ impl Case<'_> {
     fn find_locked_grade(&self) -> Option<String> {
         let note = "the grade is locked or overridden in Moodle's grade book, so it stays as it \
                     is there. The worksheet does not show an override";
-        self.given
-            .grade_book?
-            .is_locked(self.record.student)
-            .then(|| note.to_string())
+        self.is_locked().then(|| note.to_string())
     }
 
     fn find_tweak(&self) -> Option<String> {
@@ -89,6 +83,7 @@ impl Case<'_> {
             }
             _ => {
                 book.needs_grading(student)
+                    && self.grade.status != Status::Excused
                     && book.existing_score(student) == self.grade.scaled_grade
             }
         };
@@ -148,14 +143,5 @@ impl Case<'_> {
             return None;
         };
         Some(format!("{} {remark}", graded.file))
-    }
-
-    fn find_partners_adjustment(&self) -> Option<String> {
-        let mut partners = self.list_partners().into_iter();
-        let partner = partners.find(|one| one.adjustment().is_some_and(|points| points != 0.0))?;
-        self.record
-            .adjustment()
-            .is_none()
-            .then(|| format!("only partner {} has an adjustment", partner.name))
     }
 }

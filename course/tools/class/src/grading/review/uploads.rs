@@ -1,6 +1,6 @@
 //! Compares a grade with what the student's other uploads earn or could earn.
 
-use super::{Case, Obstacle};
+use super::{GradeReview, Obstacle};
 use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::{AttemptRule, is_more};
 use crate::ledger::doubt::{Doubt, Reading};
@@ -10,7 +10,7 @@ use crate::model::lateness::Lateness;
 use crate::model::lms;
 use crate::model::submission::{Contents, file_name};
 
-impl Case<'_> {
+impl GradeReview<'_> {
     /// Checks that no upload which may count earns more than the graded one.
     pub(super) fn check_other_uploads(&self) -> Result<(), Obstacle> {
         let mut best = None;
@@ -105,7 +105,7 @@ impl Case<'_> {
     }
 
     /// Returns the other students who share the graded upload or a group with this one.
-    pub(super) fn list_partners(&self) -> Vec<&StudentRecord> {
+    fn list_partners(&self) -> Vec<&StudentRecord> {
         let group = match self.given.grade_book.map(|book| book.roster) {
             // Moodle shares a group's uploads by itself, and its default group is not a team.
             Some(roster) if roster.layout.moodle_max_grade_column.is_none() => {
@@ -205,7 +205,7 @@ impl Case<'_> {
             && is_more(self.max_points(), self.unadjusted_points()))
         .then(|| {
             format!(
-                "an upload before {} is missing, and could earn more",
+                "an upload before {} may be missing, and could earn more",
                 next.file
             )
         })
