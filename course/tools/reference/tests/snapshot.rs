@@ -22,6 +22,7 @@ use sources::raft::{
     AppendEntriesArgs, AppendEntriesReply, ApplyMsg, Entry, Event, InstallSnapshotArgs,
     InstallSnapshotReply, Raft, Request, RequestVoteArgs, RequestVoteReply, Timing,
 };
+use sources::util;
 use std::cell::Cell;
 use std::process::ExitCode;
 use std::sync::Arc;
