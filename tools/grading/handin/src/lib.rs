@@ -11,6 +11,9 @@ pub mod provided_raft;
 mod solution;
 pub mod tar_writer;
 
+// These crates are dependencies only to select their features. See Cargo.toml.
+use {libc as _, rustix as _};
+
 pub use atomic_write::write_atomically;
 pub use compat::*;
 pub use inline_modules::MAX_FILE_BYTES;
