@@ -27,7 +27,7 @@ fn setup_instructions_name_the_rust_version() {
 fn the_handout_uses_every_workspace_dependency() {
     let root = read_file("Cargo.toml");
     let manifests = tracked_files(&["*/Cargo.toml", ":!course"]);
-    let members: String = manifests.iter().map(|path| read_file(path)).collect();
+    let members: String = manifests.iter().map(read_file).collect();
     let table = root
         .lines()
         .skip_while(|line| *line != "[workspace.dependencies]")
