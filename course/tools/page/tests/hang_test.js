@@ -6,8 +6,10 @@ function testLongFailureMessage() {
   const lines = message.textContent.split("\n");
   check("the diagnosis is the first line", lines[0].includes("lock held across an RPC"));
   const collapsedHeight = message.clientHeight;
-  check("the header shows the whole diagnosis", collapsedHeight >= 5 * 17);
-  check("the header is small", document.querySelector("header").offsetHeight <= 150);
+  const diagnosisHeight = 17 * (lines.findIndex((line) => line.startsWith("  help: ")) + 1);
+  check("the header shows the whole diagnosis", collapsedHeight >= diagnosisHeight);
+  const headerHeight = document.querySelector("header").offsetHeight;
+  check("the header shows little else", headerHeight <= diagnosisHeight + 65);
   const button = byId("expand-message");
   check(
     "a button shows the line count",
