@@ -22,7 +22,6 @@ mod skipped;
 mod temp_dir;
 mod test_binary;
 mod test_result;
-mod workspace_tests;
 
 pub use launcher::{Launcher, TrustLevel};
 pub use ordered_runner::{OrderedResults, OrderedRunner};
@@ -49,7 +48,6 @@ use seed_runner::SeedRunner;
 use std::process::{Command, ExitCode};
 use std::sync::Arc;
 use std::time::Duration;
-use workspace_tests::FilterMatch;
 
 /// The exit code if a filter matches no test. cargo-nextest uses the same code.
 const NO_MATCH_EXIT_CODE: u8 = 4;
@@ -179,26 +177,20 @@ fn print_replay_instructions(outcomes: &[TestOutcome]) {
 /// counts too, if cargo runs that binary with the same filters. Returns an empty string if all
 /// filters match.
 fn unmatched_filter_errors(arguments: &Arguments, names: &[&str]) -> String {
-    let package = report::package_name().unwrap_or_else(|| "PACKAGE".to_string());
-    let mut errors = String::new();
-    for filter in arguments.unmatched_filters(names) {
-        let exact = arguments.libtest.exact;
-        let matches_own_test = |lab| own_tests::may_match(lab, filter, exact);
-        match workspace_tests::find_match(filter, exact, matches_own_test) {
-            Some(FilterMatch::InSelectedPackage) => {}
-            Some(FilterMatch::InOtherPackage {
-                package: other,
-                test,
-            }) => {
-                errors += &format!(
-                    "no test in {package} matches {filter:?}, but one in {other} does:\n  \
-                     cargo test -p {other} {test}\n"
-                );
-            }
-            None => errors += &no_match_error(filter, &package, names),
-        }
+    let mut unmatched = arguments.unmatched_filters(names);
+    if !unmatched.is_empty()
+        && let Some(cargo) = CargoCommand::from_parent_process()
+    {
+        let Some(listed) = cargo.list_tests(&arguments.filters) else {
+            return String::new();
+        };
+        unmatched = arguments.unmatched_filters(&Vec::from_iter(listed.iter().map(String::as_str)));
     }
-    errors
+    let package = report::package_name().unwrap_or_else(|| "PACKAGE".to_string());
+    unmatched
+        .iter()
+        .map(|filter| no_match_error(filter, &package, names))
+        .collect()
 }
 
 /// Returns the error message for a filter that matches nothing, with suggestions if there are any.
@@ -211,6 +203,16 @@ fn no_match_error(filter: &str, package: &str, names: &[&str]) -> String {
     if let Some(part) = other_lab {
         let tests = part.tests().iter().chain(part.extra_tests());
         candidates.extend(tests.map(|test| test.function));
+    }
+    if let Some(part) = other_lab
+        && let [test, ..] = filter::matching_names(filter, false, &candidates)[..]
+        && !names.contains(&test)
+    {
+        let other = part.lab().package();
+        return format!(
+            "no test in {package} matches {filter:?}, but one in {other} does:\n  \
+             cargo test -p {other} {test}\n"
+        );
     }
     let suggestions = filter::similar_names(filter, &candidates);
     if suggestions.is_empty() {
@@ -272,6 +274,7 @@ mod tests {
                 "test_count_2b",
                 "-p kvraft test_basic_3a",
             ),
+            ("B.*3A", "raft", "test_count_2b", "-p kvraft test_basic_3a"),
             ("cuont_2b", "raft", "test_count_2b", "-p raft test_count_2b"),
             (
                 "cuont_2b",

@@ -7,8 +7,7 @@
 
 mod support;
 
-use std::os::unix::process::CommandExt;
-use support::{RunOutput, SampleBinaryCopy, capture_output, run_sample, sample_command};
+use support::{SampleBinaryCopy, capture_output, run_sample, sample_command};
 use tempfile::TempDir;
 
 #[test]
@@ -142,128 +141,58 @@ fn log_and_thread_peak_are_printed_on_request() {
     assert_eq!(columns[1..4], ["S1", "-", "ends"], "{line}");
 }
 
-/// A temporary folder that contains a workspace, `lab`, with the packages `one` and `two`. The
-/// sample binary plays the part of a test binary of `one`.
-struct FakeWorkspace {
-    temp_dir: TempDir,
-}
-
-impl FakeWorkspace {
-    fn create() -> FakeWorkspace {
-        let temp_dir = tempfile::tempdir().unwrap();
-        for (path, contents) in [
-            // `lab::workspace_root` looks for these three files.
-            ("Cargo.toml", "[workspace]\n"),
-            ("labrpc/Cargo.toml", ""),
-            ("raft/Cargo.toml", ""),
-            ("one/Cargo.toml", "[package]\nname = \"one\"\n"),
-            (
-                "one/tests/other.rs",
-                "#[test]\n#[ignore]\nfn only_in_one() {}\n",
-            ),
-            // This package is nested, and its folder has a different name.
-            ("tools/group/core/Cargo.toml", "[package]\nname = \"two\"\n"),
-            (
-                "tools/group/core/src/deep.rs",
-                "fn no_test() {}\n  #[cfg_attr(rust_analyzer, test)]\n  fn only_in_two() {}\n",
-            ),
-        ] {
-            let path = temp_dir.path().join("lab").join(path);
-            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-            std::fs::write(path, contents).unwrap();
-        }
-        FakeWorkspace { temp_dir }
+/// Creates a workspace in which the sample binary runs the tests of the package `one`, and the
+/// package `two` has a unit test.
+fn create_workspace() -> TempDir {
+    let workspace = tempfile::tempdir().unwrap();
+    let start_sample = format!(
+        "use std::os::unix::process::CommandExt;
+         fn main() {{
+             let _ = std::process::Command::new({:?}).args(std::env::args().skip(1)).exec();
+         }}",
+        support::SAMPLE_BINARY
+    );
+    for (path, contents) in [
+        ("Cargo.toml", "workspace.members = ['one', 'two']"),
+        (
+            "one/Cargo.toml",
+            "package.name = 'one'\nlib.harness = false",
+        ),
+        ("one/src/lib.rs", &start_sample),
+        ("two/Cargo.toml", "package.name = 'two'"),
+        ("two/src/lib.rs", "mod deep { #[test] fn only_in_two() {} }"),
+    ] {
+        let path = workspace.path().join(path);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, contents).unwrap();
     }
-
-    /// Runs the sample binary as `cargo test CARGO_ARGS FILTER` would from the folder `dir`. Its
-    /// parent process is a shell whose command line looks like cargo's.
-    fn cargo_test(&self, dir: &str, cargo_args: &[&str], filter: &str) -> RunOutput {
-        let dir = self.temp_dir.path().join(dir);
-        capture_output(
-            support::isolated_command("sh")
-                .arg0("cargo")
-                .args(["-c", "\"$PROGRAM\" \"$FILTER\"; exit $?", "test"])
-                .args(cargo_args)
-                .env("PROGRAM", support::SAMPLE_BINARY)
-                .env("FILTER", filter)
-                .env("CARGO_MANIFEST_DIR", self.temp_dir.path().join("lab/one"))
-                .env("PWD", &dir)
-                .current_dir(dir),
-        )
-    }
+    workspace
 }
 
 #[test]
 fn filter_may_match_in_another_binary_that_cargo_runs() {
-    let workspace = FakeWorkspace::create();
-    for (cargo_args, filter, exit_code) in [
-        (&["-p", "one"][..], "only_in_one", 0),
-        (&["-p", "one"], "only_in_two", 4),
-        (&["--package=one"], "only_in_two", 4),
-        (&["-pone", "--", "-p", "--workspace"], "only_in_two", 4),
-        (&["-p", "one", "-p", "two"], "only_in_two", 0),
-        (&["--workspace"], "OnlyInTwo", 0),
-        (&[], "only_in_two", 0),
-        (&["--workspace"], "only_in_three", 4),
-        (&["--workspace"], "no_test", 4),
-        // A filter can also name a unit test's module, or a doctest's file.
-        (&["--workspace"], "deep::tests", 0),
-        (&["--workspace"], "src/deep.rs", 0),
-        (&["--workspace"], "deep::other", 4),
+    let workspace = create_workspace();
+    for (dir, arguments, exit_code) in [
+        (".", "only_in_two", 0),
+        (".", "-- deep::only dies_not", 0),
+        (".", "-- only_in_two only_in_three", 4),
+        (".", "-p one only_in_two", 4),
+        // libtest does not know the names of Go.
+        (".", "OnlyInTwo", 4),
+        ("one", "only_in_two", 4),
+        ("one", "--workspace only_in_two", 0),
     ] {
-        let output = workspace.cargo_test("lab", cargo_args, filter);
+        let dir = workspace.path().join(dir);
+        let output = capture_output(
+            support::isolated_command(env!("CARGO"))
+                .args(["test", "--lib"])
+                .args(arguments.split(' '))
+                .env("CARGO_TARGET_DIR", workspace.path().join("target"))
+                .env("PWD", &dir)
+                .current_dir(dir),
+        );
         let text = output.text;
-        assert_eq!(
-            output.exit_code,
-            Some(exit_code),
-            "{cargo_args:?} {filter}: {text}"
-        );
-        assert_eq!(text.contains("running 0 tests"), exit_code == 0, "{text}");
-    }
-}
-
-#[test]
-fn plain_cargo_test_searches_only_the_default_members() {
-    let workspace = FakeWorkspace::create();
-    let manifest = workspace.temp_dir.path().join("lab/Cargo.toml");
-    for (members, cargo_args, exit_code) in [
-        ("\"one\"", &[][..], 4),
-        ("\"one\"", &["--workspace"], 0),
-        ("\n  \"one\",\n  \"tools/group/core\",\n", &[], 0),
-    ] {
-        let text = format!("[workspace]\ndefault-members = [{members}]\n");
-        std::fs::write(&manifest, text).unwrap();
-        let output = workspace.cargo_test("lab", cargo_args, "only_in_two");
-        assert_eq!(
-            output.exit_code,
-            Some(exit_code),
-            "{members} {cargo_args:?}"
-        );
-    }
-}
-
-#[test]
-fn filter_hint_takes_the_package_name_from_its_manifest() {
-    let text = FakeWorkspace::create()
-        .cargo_test("lab", &["-p", "one"], "only_in_two")
-        .text;
-    assert!(
-        text.contains("but one in two does:\n  cargo test -p two only_in_two\n"),
-        "{text}"
-    );
-}
-
-#[test]
-fn filter_must_match_in_the_current_folders_package() {
-    let workspace = FakeWorkspace::create();
-    let root = workspace.temp_dir.path();
-    std::os::unix::fs::symlink(root.join("lab"), root.join("link")).unwrap();
-    for dir in ["lab/one", "link/one"] {
-        assert_eq!(
-            workspace.cargo_test(dir, &[], "only_in_two").exit_code,
-            Some(4),
-            "{dir}"
-        );
+        assert_eq!(output.exit_code, Some(exit_code), "{arguments}: {text}");
     }
 }
 
