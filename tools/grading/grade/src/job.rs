@@ -127,7 +127,9 @@ impl GradingJob {
         match catch_unwind(AssertUnwindSafe(|| self.run_all_stages(path))) {
             Ok(Ok(())) => self.report_and_exit(),
             Ok(Err(error)) => {
-                print_untested_rust_note();
+                if !error.is::<UngradableTest>() {
+                    print_untested_rust_note();
+                }
                 self.exit_without_score(&error)
             }
             Err(_) => self.exit_without_score(&anyhow!("it panicked (see above)")),

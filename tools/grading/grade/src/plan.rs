@@ -217,6 +217,13 @@ pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Re
     let inconclusive = match result {
         RunResult::Failed(mut reason) => {
             if let RunPurpose::ReplacingInconclusive(limit @ SimulatorLimit { .. }) = &run.purpose {
+                if test.is_simulated {
+                    bail!(UngradableTest(format!(
+                        "  test: {}\n  {limit}\n  \
+                         it failed in real time, where its measurements are unreliable",
+                        test.problem
+                    )));
+                }
                 reason.output += &format!("\nnote: {limit}");
             }
             return Ok(NextAction::Record(Err(reason)));
@@ -380,6 +387,19 @@ mod tests {
             }
         }
         assert!(errors > 9, "{errors}");
+    }
+
+    #[test]
+    fn real_time_cannot_fail_a_test_that_needs_the_simulator() {
+        let run = PlannedRun {
+            purpose: RunPurpose::ReplacingInconclusive(simulator_limit()),
+            ..REAL_TIME_RUN
+        };
+        for test in LabPart::Lab2.extra_tests() {
+            let action = next_action(&run, test, RunResult::Failed("too slow".into()));
+            let has_no_score = action.is_err_and(|error| error.is::<UngradableTest>());
+            assert_eq!(has_no_score, test.is_simulated, "{}", test.function);
+        }
     }
 
     #[test]

@@ -109,11 +109,13 @@ impl GradingJob {
     }
 
     /// Changes the deciding runs in `queue` to real time, after the simulator could not finish
-    /// `unfinished`. If that is a long test, the short ones stay simulated.
+    /// `unfinished`. If that is a long test, the short ones stay simulated. Tests that measure
+    /// time always do.
     fn switch_queue_to_real_time(&self, queue: &mut VecDeque<PlannedRun>, unfinished: &GradedTest) {
         for run in queue {
-            let is_at_least_as_slow = self.test_for_run(run).is_long || !unfinished.is_long;
-            if run.purpose == RunPurpose::Deciding && is_at_least_as_slow {
+            let test = self.test_for_run(run);
+            let is_at_least_as_slow = test.is_long || !unfinished.is_long;
+            if run.purpose == RunPurpose::Deciding && is_at_least_as_slow && !test.is_simulated {
                 run.seeds = 0;
             }
         }
