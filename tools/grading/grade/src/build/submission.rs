@@ -111,11 +111,13 @@ impl Builder<'_> {
         let deadline = Instant::now() + time_left;
         let build = || self.run_within_build_limit(self.submission_build_command()?, deadline);
         let mut result = build();
+        // The summary is all that there is for some errors, such as a missing module.
+        let errors_of = |reason: &Reason| format!("{}\n{}", reason.text, reason.output);
         let mut earlier_errors = String::new();
         while let Ok(Err(BuildFailure::Source(reason))) = &result
-            && hidden.leave_out_rejected_file(part, &sources_dir, &reason.output)?
+            && hidden.leave_out_rejected_file(part, &sources_dir, &errors_of(reason))?
         {
-            earlier_errors += &quote_output(&reason.output);
+            earlier_errors += &quote_output(&errors_of(reason));
             result = build();
         }
         fs::remove_dir_all(sources_dir).context("cannot remove the hidden tests")?;
@@ -128,7 +130,7 @@ impl Builder<'_> {
             Err(BuildFailure::Source(reason) | BuildFailure::ExceededTimeLimit(reason)) => {
                 if may_quote_source {
                     print_text(&earlier_errors);
-                    print_text(&quote_output(&reason.output));
+                    print_text(&quote_output(&errors_of(&reason)));
                     bail!("the hidden tests do not compile with it (see above). Fix them.");
                 }
                 bail!(
