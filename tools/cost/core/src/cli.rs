@@ -3,7 +3,7 @@
 use crate::comparison::{configuration_name, measure_both_runs};
 use crate::table::{print_machine_readable, print_table};
 use clap::Parser;
-use harness::{LeakPolicy, SimulatedRun, Test, TestPass, TestRun, TrustLevel};
+use harness::{LeakPolicy, SimulatedRun, Test, TestFailure, TestPass, TestRun, TrustLevel};
 use std::process::{Command, ExitCode};
 use std::time::Duration;
 
@@ -49,8 +49,8 @@ pub fn main(package: &str, test: &'static Test) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-/// Runs `test` in a new process of this binary. If the test fails, the error contains the failure
-/// message followed by the test's output.
+/// Runs `test` in a new process of this binary. If the test fails, the error contains its output
+/// and the reason.
 fn run_in_child_process(test: &Test, simulation: SimulatedRun) -> Result<TestPass, String> {
     let binary = std::env::current_exe().map_err(|error| error.to_string())?;
     // Outside a workspace, the measurements still work, but may not name source lines.
@@ -65,6 +65,12 @@ fn run_in_child_process(test: &Test, simulation: SimulatedRun) -> Result<TestPas
         left_threads: LeakPolicy::Ignore,
     };
     let mut output = Vec::new();
-    harness::run_test(run, &mut |text| output.extend_from_slice(text))
-        .map_err(|failure| format!("{failure}\n{}", String::from_utf8_lossy(&output)))
+    harness::run_test(run, &mut |text| output.extend_from_slice(text)).map_err(|failure| {
+        let output = String::from_utf8_lossy(&output);
+        match failure {
+            // The test has printed the reason itself.
+            TestFailure::Failed { .. } => output.into_owned(),
+            _ => format!("{failure}\n{output}"),
+        }
+    })
 }

@@ -42,7 +42,7 @@ impl Watchdog {
         }
         // Use `interval` instead of measuring real time, which keeps passing while a debugger has
         // stopped the process.
-        self.time_without_progress += if is_another_thread_runnable() {
+        let elapsed = if is_another_thread_runnable() {
             cpu_time.saturating_sub(self.last_cpu_time).min(interval)
         } else if is_output_blocked() {
             Duration::ZERO
@@ -50,10 +50,10 @@ impl Watchdog {
             interval
         };
         self.last_cpu_time = cpu_time;
-        let timeout = if InterceptMode::load().is_unsimulated() {
-            timeout * UNSIMULATED_TIMEOUT_FACTOR
+        self.time_without_progress += if InterceptMode::load().is_unsimulated() {
+            elapsed / UNSIMULATED_TIMEOUT_FACTOR
         } else {
-            timeout
+            elapsed
         };
         if self.time_without_progress < timeout {
             return None;

@@ -52,7 +52,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 68] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 69] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -67,7 +67,7 @@ const SAMPLE_TESTS: [harness::Test; 68] = sample_tests! {
     panics_on_a_thread_without_a_name overflows_in_a_handler forgets_its_vote
     leads_without_votes applies_out_of_order panics_with_a_long_value
     prints_its_addresses fails_only_if_graded locks_in_a_cycle locks_twice_with_a_bystander
-    loops_through_a_channel loops_and_fills_memory stays_busy_with_progress
+    loops_through_a_channel loops_and_fills_memory stays_busy_with_progress analyzes_slowly
     keeps_idle_workers calls_a_locked_server_between_entries panics_in_a_call_to_a_server
     panics_after_a_wakeup panics_later_in_each_run fails_late_and_replays_slowly
 };
@@ -703,6 +703,16 @@ fn stays_busy_with_progress() {
             sender.send(()).expect("the service is there");
         }
     }
+}
+
+/// Spends three real seconds outside the simulation, and then half a second inside it.
+fn analyzes_slowly() {
+    let timer = harness::unsimulated(|| {
+        sleep(Duration::from_secs(3));
+        std::thread::spawn(|| sleep(Duration::from_millis(500)))
+    });
+    while !timer.is_finished() {}
+    harness::unsimulated(|| drop(timer));
 }
 
 fn locks_twice_with_a_bystander() {
