@@ -24,6 +24,9 @@ pub(crate) struct Watchdog {
     /// The time since the simulation last made progress. It excludes time spent waiting for a CPU
     /// or for output to be read, because both can take a long time on a busy machine.
     time_without_progress: Duration,
+    /// Whether a poll during that time found simulated code running. If so, any unsimulated code
+    /// is part of the same loop, as the logger is.
+    has_seen_simulated_code: bool,
 }
 
 impl Watchdog {
@@ -36,7 +39,7 @@ impl Watchdog {
             *self = Watchdog {
                 last_call_count: call_count,
                 last_cpu_time: cpu_time,
-                time_without_progress: Duration::ZERO,
+                ..Watchdog::default()
             };
             return None;
         }
@@ -50,10 +53,11 @@ impl Watchdog {
             interval
         };
         self.last_cpu_time = cpu_time;
-        self.time_without_progress += if InterceptMode::load().is_unsimulated() {
-            elapsed / UNSIMULATED_TIMEOUT_FACTOR
-        } else {
+        self.has_seen_simulated_code |= !InterceptMode::load().is_unsimulated();
+        self.time_without_progress += if self.has_seen_simulated_code {
             elapsed
+        } else {
+            elapsed / UNSIMULATED_TIMEOUT_FACTOR
         };
         if self.time_without_progress < timeout {
             return None;
