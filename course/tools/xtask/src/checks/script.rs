@@ -17,6 +17,9 @@ pub fn run_script(context: &Context<'_>, name: &str, script: &Script) -> Result<
         match step {
             Step::EnterClone { solution } => {
                 enter_clone(context, context.repository.solution(solution)?)?;
+                // Programs are built in the real workspace, which they would take for their own.
+                let clone = context.shell.current_dir();
+                context.shell.set_var("CARGO_MANIFEST_DIR", clone);
             }
             Step::SetVariable { name, value } => context.shell.set_var(name, value),
             Step::Command {
