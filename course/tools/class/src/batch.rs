@@ -23,7 +23,7 @@ use crate::ledger::corrections::{ClassData, CorrectionSemantics, Corrections};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable, NewLine};
 use crate::ledger::journal::Journal;
 use crate::ledger::records::{ChoiceOptions, Ledger};
-use crate::ledger::view::{self, abbreviate_names};
+use crate::ledger::view;
 use crate::model::stable_hash::derive_first_seed;
 use crate::model::submission::LazyContents;
 use crate::results::autolab_import::AutolabImport;
@@ -161,7 +161,6 @@ pub fn run(
     for solution in regraded.iter().filter_map(|&i| solutions[i].as_ref()) {
         stored.discard(solution)?;
     }
-    console.print_lines(&describe_untrusted_results(&stored, &ledger, &solutions))?;
     let grader = Grader {
         program: grader,
         args: complete_grader_args(&configuration, results, &stored, first_seed)?,
@@ -507,35 +506,6 @@ fn find_students_to_regrade(
         students.extend(found);
     }
     Ok(students)
-}
-
-/// Returns a message that names the students whose stored scores cannot be trusted, and who are
-/// therefore graded again. It is empty if there are no such students.
-fn describe_untrusted_results(
-    runs: &StoredTestResults,
-    ledger: &Ledger,
-    solutions: &[Option<Solution>],
-) -> Vec<String> {
-    let mut names = Vec::new();
-    for (record, solution) in ledger.records.iter().zip(solutions) {
-        if solution
-            .as_ref()
-            .is_some_and(|one| runs.has_only_untrusted_log(one))
-        {
-            names.push(record.name.clone());
-        }
-    }
-    if names.is_empty() {
-        return Vec::new();
-    }
-    vec![
-        "An earlier release stored results that a failure of the machine may have affected.".into(),
-        format!(
-            "  To be graded again ({}): {}",
-            names.len(),
-            abbreviate_names(&names)
-        ),
-    ]
 }
 
 /// Returns the instructor's arguments for the grader, followed by those that the class shares.

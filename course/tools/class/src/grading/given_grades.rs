@@ -114,7 +114,7 @@ impl GivenGrades<'_> {
     /// tests before the late penalty.
     pub fn existing_score(&self, student: usize) -> Option<f64> {
         if let Some(export) = self.autolab_export() {
-            let names = self.scheme.test_names();
+            let names = self.scheme.test_names.iter();
             let scores = names.filter_map(|name| export.score(student, name));
             return scores.reduce(|sum, score| sum + score);
         }

@@ -7,7 +7,6 @@ use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::records::StudentRecord;
 use crate::model::lateness::{LatePolicy, Lateness};
-use crate::model::submission::ExportedScore;
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
 use grade::{GradingResult, Options, Reason};
@@ -20,8 +19,7 @@ pub const BUILD_STAGE: &str = "the build";
 pub struct GradingScheme {
     /// The points for all tests, including extra credit.
     pub points_with_extra_credit: f64,
-    /// The name and the points of each test.
-    tests: Vec<(&'static str, f64)>,
+    pub test_names: Vec<&'static str>,
     /// The points for a perfect score without extra credit.
     pub full_marks: f64,
     /// The factor that converts points to the grade book's scale.
@@ -39,8 +37,7 @@ impl GradingScheme {
         settings: &Settings,
         grade_book: Option<&GradeBook<'_>>,
     ) -> Result<GradingScheme> {
-        let tests = options.selected_tests()?.into_iter();
-        let tests: Vec<_> = tests.map(|(test, points)| (test.problem, points)).collect();
+        let tests = options.selected_tests()?;
         let points_with_extra_credit: f64 = tests.iter().map(|(_, points)| points).sum();
         let full_marks = options.max_regular_points()?;
         let scale = match (settings.full_marks, settings.out_of) {
@@ -58,7 +55,7 @@ impl GradingScheme {
         let chosen_maximum = settings.full_marks.or(settings.out_of);
         Ok(GradingScheme {
             points_with_extra_credit,
-            tests,
+            test_names: tests.iter().map(|(test, _)| test.problem).collect(),
             full_marks,
             scale,
             max_accepted_grade,
@@ -104,28 +101,6 @@ impl GradingScheme {
             );
         }
         text + "."
-    }
-
-    pub fn test_names(&self) -> impl Iterator<Item = &'static str> {
-        self.tests.iter().map(|(name, _)| *name)
-    }
-
-    /// Converts the results of Gradescope's tests to points, or its total if it lists no tests.
-    pub fn test_points(&self, score: &ExportedScore) -> Option<f64> {
-        if score.tests.is_empty() {
-            // An autograder that fails gives zero points, and lists no tests.
-            return Some(score.total.filter(|total| *total > 0.0)? / self.scale);
-        }
-        let earned = |&(name, points): &(&str, f64)| Some(points * score.tests.get(name)?);
-        Some(self.tests.iter().filter_map(earned).sum())
-    }
-
-    /// Converts Gradescope's total to points.
-    pub fn total_points(&self, score: &ExportedScore) -> Option<f64> {
-        match (score.kept_fraction(), score.total) {
-            (None, Some(total)) => Some(total / self.scale),
-            (kept, _) => Some(self.test_points(score)? * kept.unwrap_or(1.0)),
-        }
     }
 
     /// Returns whether the grades suit a column with this maximum.

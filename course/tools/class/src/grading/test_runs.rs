@@ -62,13 +62,6 @@ impl StoredTestResults {
         self.plan.next_stages(&self.read_runs(solution))
     }
 
-    /// Returns whether the only stored score for `solution` is from an earlier release and may be
-    /// wrong.
-    pub fn has_only_untrusted_log(&self, solution: &Solution) -> bool {
-        let log = self.read_legacy_log(solution, DOUBTFUL_LOG_EXTENSION);
-        log.is_some() && !self.requires_current_version && self.read_runs(solution).is_empty()
-    }
-
     /// Stores the grader's `output` for these `stages` if it has scores for a `solution`. Otherwise
     /// returns the results, which then last only for this run.
     pub fn record_run(

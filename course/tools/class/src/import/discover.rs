@@ -386,14 +386,8 @@ fn read_export(
             submission.sequence = submission.sequence.max(file_number);
         }
         submission.paths.push(path);
-        if let Some(metadata) = metadata {
-            submission.exported_score = metadata.score.clone();
-            for other in &metadata.history {
-                unexported.extend(other.time.map(|time| Submission {
-                    exported_score: other.score.clone(),
-                    ..placeholder_from_gradescope_history(submission, time)
-                }));
-            }
+        for &time in metadata.iter().flat_map(|metadata| &metadata.history) {
+            unexported.push(placeholder_from_gradescope_history(submission, time));
         }
     }
     let mut submissions: Vec<Submission> = attempts.into_values().collect();

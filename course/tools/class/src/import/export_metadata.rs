@@ -2,7 +2,7 @@
 
 use crate::model::identifier::{Author, Identifier, Kind};
 use crate::model::lateness::parse_time;
-use crate::model::submission::{ExportedScore, GRADESCOPE_METADATA_FILE, file_name};
+use crate::model::submission::{GRADESCOPE_METADATA_FILE, file_name};
 use anyhow::{Context, Result};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -23,9 +23,8 @@ const SUBMITTY_CHECKOUT_MARKER: &str = ".submit.VCS_CHECKOUT";
 pub struct SubmissionMetadata {
     pub authors: Vec<Author>,
     pub time: Option<Timestamp>,
-    pub score: ExportedScore,
-    /// The same authors' other submissions, which Gradescope lists but does not export.
-    pub history: Vec<SubmissionMetadata>,
+    /// The times of the same authors' other submissions, which Gradescope lists but does not export.
+    pub history: Vec<Timestamp>,
 }
 
 /// Reads the authors and times of submissions from Gradescope's metadata file in `folder`, and from
@@ -97,41 +96,19 @@ fn parse_gradescope_metadata(
     for (key, entry) in documents.iter().filter_map(Yaml::as_hash).flatten() {
         let submitters = entry[":submitters"].as_vec().into_iter().flatten();
         let authors = submitters.filter_map(parse_gradescope_submitter).collect();
-        let read = |entry: &Yaml| SubmissionMetadata {
-            time: (entry[":created_at"].as_str()).and_then(|text| parse_time(text, zone)),
-            score: parse_gradescope_score(entry),
-            ..SubmissionMetadata::default()
+        let read_time = |entry: &Yaml| parse_time(entry[":created_at"].as_str()?, zone);
+        let time = read_time(entry);
+        let others = entry[":history"].as_vec().into_iter().flatten();
+        let mut history: Vec<Timestamp> = others.filter_map(read_time).collect();
+        history.retain(|other| Some(*other) != time);
+        let active = SubmissionMetadata {
+            authors,
+            time,
+            history,
         };
-        let mut active = read(entry);
-        active.authors = authors;
-        let history = entry[":history"].as_vec().into_iter().flatten().map(read);
-        active.history = history.filter(|other| other.time != active.time).collect();
         metadata.insert(key.as_str().unwrap_or_default().to_string(), active);
     }
     Ok(metadata)
-}
-
-fn parse_gradescope_score(submission: &Yaml) -> ExportedScore {
-    let number = |value: &Yaml| value.as_f64().or(value.as_i64().map(|n| n as f64));
-    let mut exported = ExportedScore {
-        total: number(&submission[":score"]),
-        ..ExportedScore::default()
-    };
-    for test in submission[":results"]["tests"]
-        .as_vec()
-        .into_iter()
-        .flatten()
-    {
-        let score = number(&test["score"]);
-        let fraction = match (score, number(&test["max_score"])) {
-            (Some(score), Some(max)) if max > 0.0 => score / max,
-            _ => f64::from(test["status"].as_str() == Some("passed")),
-        };
-        let name = test["name"].as_str().unwrap_or_default();
-        exported.tests.insert(name.to_string(), fraction);
-        exported.test_total += score.unwrap_or_default();
-    }
-    exported
 }
 
 fn parse_gradescope_submitter(submitter: &Yaml) -> Option<Author> {

@@ -1,7 +1,7 @@
 //! Interprets `corrections.csv`, in which the instructor overrides facts and answers questions.
 //!
 //! Each line names a student, a file or both. A non-empty cell replaces the same cell of any
-//! earlier line about that student or file. If a line has no effect, the instructor is told so.
+//! earlier line about that student or file.
 
 use crate::import::matching::{AuthorClaim, Class};
 use crate::ledger::correction_values::{
@@ -11,7 +11,7 @@ use crate::ledger::corrections_table::{
     CORRECTIONS_FILE, CorrectionsTable, FIRST_TRIAL_LINE, Line, NO_STUDENT,
 };
 use crate::ledger::journal::{CorrectionLineRecord, Journal};
-use crate::model::lateness::{LatePolicy, format_time};
+use crate::model::lateness::LatePolicy;
 use crate::model::submission::{LazyContents, Submission, relative_path};
 use crate::tables::reader::parse_number;
 use anyhow::{Context, Result, ensure};
@@ -260,16 +260,6 @@ impl Corrections {
             && !cells.has_remark
         {
             self.add_notice(line.number, "it has no correction");
-        }
-        if let Some(Extension::Until(until)) = new.extension.as_ref().map(|one| &one.value)
-            && until.hour() == 0
-            && until.minute() == 0
-        {
-            let text = format!(
-                "the extension ends as the day starts, {}",
-                format_time(until)
-            );
-            self.add_notice(line.number, text);
         }
         for student in students {
             let old = self.students.remove(&student).unwrap_or_default();

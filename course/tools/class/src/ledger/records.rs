@@ -448,8 +448,8 @@ impl LedgerBuilder<'_> {
         unowned
     }
 
-    /// Returns warnings for the instructor about `corrections.csv`, including one for each line
-    /// that has no effect on any grade.
+    /// Returns warnings for the instructor about `corrections.csv`, including those about
+    /// values that have no effect on any grade.
     fn list_notices(&self, records: &[StudentRecord]) -> Vec<String> {
         let mut notices = self.corrections.notices.clone();
         let mut add_notice = |line: usize, text: &str| {
@@ -479,33 +479,6 @@ impl LedgerBuilder<'_> {
                 let text = "its \"days late\" is ignored, because it fits no upload or a \
                             later line replaces it";
                 add_notice(line.days.line, text);
-            }
-        }
-        for verdict in &self.corrections.verdicts {
-            let has_this_verdict =
-                |one: &Attempt| one.verdict.as_ref().map(|v| v.line) == Some(verdict.line);
-            let is_applied = if verdict.counts {
-                let mut choices = records.iter().map(|record| record.instructors_choice_line);
-                choices.any(|line| line == Some(verdict.line))
-            } else {
-                let mut named = verdict.file.existing_when_written.iter();
-                attempts().any(has_this_verdict) || named.any(|&id| self.claims[id].is_empty())
-            };
-            if !is_applied {
-                let text = "what it says about which upload counts is ignored, because a later \
-                            line replaces it or the upload is not the student's";
-                add_notice(verdict.line, text);
-            }
-        }
-        for line in &self.corrections.assignments {
-            let is_in_effect = |&id: &usize| {
-                let last = self.ownership.assignment(id);
-                last.is_some_and(|last| last.students == line.students)
-            };
-            if !line.file.existing_when_written.iter().any(is_in_effect)
-                && !line.file.existing_when_written.is_empty()
-            {
-                add_notice(line.line, "a later line gives its file another owner");
             }
         }
         for record in records {

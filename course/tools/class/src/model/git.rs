@@ -134,23 +134,11 @@ impl Commit {
 
     /// Reads the source code. Returns `None` if the grader would reject it.
     pub fn read_solution(&self, lab: Lab) -> Result<Option<Solution>> {
-        let submission = self.read_with(|paths| grade::read_submission(paths, lab))?;
-        Ok(submission.ok().map(|submission| submission.solution))
-    }
-
-    /// Returns the paths of the files that may have a solution, but that the grader does not use.
-    pub fn find_unused_code(&self, lab: Lab) -> Result<Vec<String>> {
-        let paths = self.read_with(|paths| grade::find_unused_code(paths, lab))?;
-        let in_commit = |path: &String| path.trim_start_matches("commit.tar/").to_string();
-        Ok(paths.iter().map(in_commit).collect())
-    }
-
-    /// Calls `read` with the path of a temporary archive of the commit's files.
-    fn read_with<T>(&self, read: impl Fn(&[PathBuf]) -> Result<T>) -> Result<T> {
         let folder = tempfile::tempdir()?;
         let path = folder.path().join("commit.tar");
         fs::write(&path, self.to_archive()?)?;
-        read(&[path])
+        let submission = grade::read_submission(&[path], lab)?;
+        Ok(submission.ok().map(|submission| submission.solution))
     }
 }
 

@@ -8,7 +8,6 @@ use crate::model::lms::{self, CourseSystem};
 use grade::lab::Lab;
 use handin::Solution;
 use jiff::Timestamp;
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::{fs, io};
@@ -61,26 +60,7 @@ pub struct Submission {
     /// If this is a placeholder for an upload that only the roster mentions, the index of the
     /// student who made it.
     pub placeholder_for_student: Option<usize>,
-    pub exported_score: ExportedScore,
     pub identity: UploadIdentity,
-}
-
-/// Gradescope's result for an upload, as far as its metadata has it.
-#[derive(Clone, Debug, Default)]
-pub struct ExportedScore {
-    /// The fraction of its points that each test gave, by the test's name.
-    pub tests: BTreeMap<String, f64>,
-    /// The sum of the tests' scores, in Gradescope's scale.
-    pub test_total: f64,
-    /// The score after any late penalty and grading by hand, in Gradescope's scale.
-    pub total: Option<f64>,
-}
-
-impl ExportedScore {
-    /// Returns the ratio of the total to the sum of the tests' scores.
-    pub fn kept_fraction(&self) -> Option<f64> {
-        Some(self.total? / self.test_total).filter(|ratio| ratio.is_finite())
-    }
 }
 
 /// What an upload contains.
@@ -157,7 +137,6 @@ impl Submission {
             kept_contents: Contents::Unknown,
             attachments: Vec::new(),
             placeholder_for_student: None,
-            exported_score: ExportedScore::default(),
             identity: UploadIdentity::default(),
         }
     }
@@ -261,14 +240,12 @@ impl Submission {
 
     /// Returns the names of the upload's files that may have a solution, but that the grader does
     /// not use. If the upload has no solution, that includes any file that is not known to be
-    /// harmless.
+    /// harmless. In git, only the working tree is searched.
     pub fn find_unused_code(&self, contents: &Contents, lab: Lab) -> Vec<String> {
-        let found = match self.commit_to_extract() {
-            _ if self.is_missing() => Ok(Vec::new()),
-            Some(commit) => commit.find_unused_code(lab),
-            None => grade::find_unused_code(&self.paths, lab),
-        };
-        let names = found.unwrap_or_default();
+        if self.is_missing() || self.commit_to_extract().is_some() {
+            return Vec::new();
+        }
+        let names = grade::find_unused_code(&self.paths, lab).unwrap_or_default();
         if !names.is_empty() || *contents != Contents::NoSolution {
             return names;
         }

@@ -1,4 +1,4 @@
-//! A correction keeps applying to the upload that it was written for, and none is silently ignored.
+//! A correction keeps applying to the upload that it was written for.
 
 use super::uploads::moodle_worksheet;
 use super::{LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains};
@@ -205,14 +205,6 @@ fn a_line_without_an_effect_gets_a_notice() {
         ("Ben Cole,,,1", "without --late-rule"),
         ("Ben Cole", "has no correction"),
         (",,,,,,Well done", "no student gets"),
-        (
-            &format!(",{FIRST_UPLOAD},,,,,,yes\n,{SECOND_UPLOAD},,,,,,yes"),
-            "a later line",
-        ),
-        (
-            &format!("Anna Bell,{FIRST_UPLOAD}\nBen Cole,{FIRST_UPLOAD}"),
-            "another owner",
-        ),
     ] {
         let class = class_with_two_versions();
         class.write_corrections(format!("{header}\n{lines}\n"));

@@ -66,34 +66,6 @@ fn an_entered_grade_is_a_question_only_once_a_correction_or_an_upload_contradict
 }
 
 #[test]
-fn gradescopes_scores_show_whether_an_upload_may_earn_more() {
-    let passes_both = "':results': {tests: [{name: 01 initial election, status: passed}, \
-                       {name: 02 election after network failure, status: passed}]}";
-    for (active, earlier, note) in [
-        ("':score': 5.0", "':score': 5.0", None),
-        ("':score': 5.0", "':score': 10", Some("could earn more")),
-        (
-            passes_both,
-            "':score': 0",
-            Some("Gradescope's own scores give 10"),
-        ),
-    ] {
-        let class = TestClass::new(TWO_STUDENT_ROSTER);
-        class.submit("submission_1/raft.rs", 5);
-        let metadata = format!(
-            "submission_1: {{':submitters': [{{':name': Anna Bell}}], {active}, \
-             ':created_at': 2026-12-01 10:00:00 Z, \
-             ':history': [{{':created_at': 2026-12-01 09:00:00 Z, {earlier}}}]}}"
-        );
-        class.write("handins/submission_metadata.yml", metadata);
-        match note {
-            Some(note) => class.run_expecting_note(&[], note),
-            None => assert!(!class.run(&[]).unwrap().contains("Notes")),
-        }
-    }
-}
-
-#[test]
 fn a_doubtful_grade_of_an_earlier_release_stays_and_is_listed() {
     let class = autolab_class(2, 4, 4);
     class.submit("a@x.edu_1_raft.rs", 9);

@@ -3,38 +3,25 @@
 use super::uploads::{ON_TIME_UNIX_SECONDS, git, moodle_worksheet};
 use super::{LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains, create_git_history};
 use jiff::tz::TimeZone;
-use serde_json::{Map, json};
 use std::fs;
 
 const ON_TIME_FILE: &str = "bellanna_1_100_raft.rs";
-
-/// Returns a class whose two students are a day late, pass every test, and have these `totals`.
-fn gradescope_class(roster: &str, totals: [f64; 2]) -> TestClass {
-    let class = TestClass::new(roster);
-    let mut metadata = Map::new();
-    for (index, name) in ["Anna Bell", "Ben Cole"].into_iter().enumerate() {
-        class.submit(&format!("submission_{index}/raft.rs"), 10);
-        let tests = ["01 initial election", "02 election after network failure"]
-            .map(|name| json!({"name": name, "score": 50, "max_score": 50}));
-        let entry = json!({
-            ":submitters": [{":name": name}],
-            ":created_at": "2026-12-02 10:00:00 Z",
-            ":score": totals[index],
-            ":results": {"tests": tests},
-        });
-        metadata.insert(format!("submission_{index}"), entry);
-    }
-    let text = format!("{:#}", json!(metadata));
-    class.write("handins/submission_metadata.yml", text);
-    class
-}
 
 #[test]
 fn an_extension_that_only_gradescopes_lateness_shows_counts() {
     let roster = "Name,Submission Time,Lateness (H:M:S)\n\
                   Anna Bell,2026-12-02 10:00:00 +0000,00:00:00\n\
                   Ben Cole,2026-12-02 10:00:00 +0000,10:01:00\n";
-    let class = gradescope_class(roster, [100.0, 100.0]);
+    let class = TestClass::new(roster);
+    let mut metadata = String::new();
+    for (number, name) in [(1, "Anna Bell"), (2, "Ben Cole")] {
+        class.submit(&format!("submission_{number}/raft.rs"), 10);
+        metadata += &format!(
+            "submission_{number}: {{':submitters': [{{':name': {name}}}], \
+             ':created_at': 2026-12-02 10:00:00 Z}}\n"
+        );
+    }
+    class.write("handins/submission_metadata.yml", metadata);
     class.run_expecting_note(&LATE_RULE_ARGS, "on time by the student's deadline");
     assert_eq!(class.points(), ["10", "9"]);
 }
@@ -83,29 +70,6 @@ fn work_on_a_branch_that_was_not_merged_is_a_question() {
         class.append_correction(&[("file", &file), ("counts", "yes")]);
         class.run(&[]).unwrap();
         assert_eq!(class.points(), ["10", "10"]);
-    }
-}
-
-#[test]
-fn a_gap_between_canvas_uploads_gets_a_note_if_the_missing_one_could_count() {
-    for (rule, copy, days, has_note) in [
-        ("best", 1, "2", false),
-        ("best", 2, "2", true),
-        ("on-time", 2, "2", true),
-        ("latest", 2, "2", false),
-        ("latest", 2, "9", true),
-    ] {
-        let class = TestClass::new(TWO_STUDENT_ROSTER);
-        let late_file = format!("bellanna_LATE_1_109_raft-{copy}.rs");
-        class.submit(ON_TIME_FILE, 5);
-        class.submit(&late_file, 10);
-        let class = class.after_listing(&["--late-rule", "--attempt", rule]);
-        class.append_correction(&[("file", &late_file), ("days late", days)]);
-        assert_eq!(
-            class.run(&[]).unwrap().contains("an upload before"),
-            has_note,
-            "{rule} {copy} {days}"
-        );
     }
 }
 
@@ -173,15 +137,6 @@ fn a_student_without_an_upload_is_a_question_if_the_group_has_one() {
         &class.run_expecting_question(&[]),
         "partner anna earns more",
     );
-}
-
-#[test]
-fn a_shallow_clone_gets_a_note_if_an_earlier_commit_could_count() {
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
-    let commits = ["//////////", "/////"].map(|code| ("a", ON_TIME_UNIX_SECONDS, "raft.rs", code));
-    let hashes = create_git_history(&class.path("handins/abell"), &commits);
-    class.write("handins/abell/.git/shallow", format!("{}\n", hashes[1]));
-    class.run_expecting_note(&["--attempt", "best"], "an upload before abell@");
 }
 
 #[test]

@@ -44,11 +44,8 @@ fn is_graded_again(log: &str, options: &[&str]) -> bool {
     class.write("results/options", key);
     class.write("results/grading-settings.json", "{}");
 
-    let output = class.run_exactly(&args).unwrap();
-    let is_graded_again = class.points() == ["7"];
-    let is_announced = output.contains("To be graded again (1): anna");
-    assert_eq!(is_announced, is_graded_again, "{output}");
-    is_graded_again
+    class.run_exactly(&args).unwrap();
+    class.points() == ["7"]
 }
 
 #[test]

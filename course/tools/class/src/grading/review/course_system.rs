@@ -151,10 +151,7 @@ impl GradeReview<'_> {
 }
 
 /// Returns the points in `results`, without those for tests that the course system has not run.
-pub(super) fn points_for_shared_tests(
-    results: &GradingResult,
-    has_run: impl Fn(&str) -> bool,
-) -> f64 {
+fn points_for_shared_tests(results: &GradingResult, has_run: impl Fn(&str) -> bool) -> f64 {
     let shared = results.tests.iter().filter(|test| has_run(&test.name));
     shared.filter_map(|test| test.score).sum()
 }

@@ -1,9 +1,7 @@
 //! Collects what is worth knowing about a grade, but offers no choice between grades.
 
 use super::GradeReview;
-use super::course_system::points_for_shared_tests;
 use crate::grading::grades::{Status, round};
-use crate::import::grade_book::is_same_score;
 use crate::ledger::attempt::Attempt;
 use crate::ledger::attempt_rule::is_more;
 use crate::model::lateness::Lateness;
@@ -23,11 +21,9 @@ impl GradeReview<'_> {
         {
             notes.extend([
                 self.find_own_deadline(),
-                self.find_other_gradescope_score(graded),
                 self.describe_unusual_upload(graded),
                 self.find_unused_code(graded),
-                self.find_missing_upload(graded),
-                self.find_gap_in_uploads(graded),
+                self.find_missing_upload(),
             ]);
         }
         notes.into_iter().flatten().collect()
@@ -68,25 +64,13 @@ impl GradeReview<'_> {
         }
     }
 
-    /// Finds a sign in Blackboard's or Gradescope's roster that the download is out of date.
+    /// Finds a sign in Blackboard's roster that the download is out of date.
     fn find_upload_only_in_roster(&self) -> Option<String> {
         let student = self.record.student;
         let book = self.given.grade_book?;
-        let attempts = &self.record.attempts;
-        let is_missing = match book
-            .stated_lateness(student, self.policy)
-            .and_then(|one| one.time)
-        {
-            Some(stated) if book.roster.students[student].moodle_status.is_none() => {
-                let mut times = attempts.iter().map(|one| one.submission.timestamp());
-                times.all(|time| time.is_some_and(|time| time.as_second() < stated.as_second()))
-            }
-            _ => {
-                book.needs_grading(student)
-                    && self.grade.status != Status::Excused
-                    && book.existing_score(student) == self.grade.scaled_grade
-            }
-        };
+        let is_missing = book.needs_grading(student)
+            && self.grade.status != Status::Excused
+            && book.existing_score(student) == self.grade.scaled_grade;
         is_missing.then(|| "the roster shows an attempt that the download may lack".to_string())
     }
 
@@ -115,18 +99,6 @@ impl GradeReview<'_> {
             }
             _ => stated.has_extension.then_some(note),
         }
-    }
-
-    /// Compares the grade with Gradescope's total for the same upload, on the tests that both ran.
-    fn find_other_gradescope_score(&self, graded: &Attempt) -> Option<String> {
-        let score = &graded.submission.exported_score;
-        let exported = self.given.scheme.total_points(score)?;
-        let has_run = |name: &str| score.tests.is_empty() || score.tests.contains_key(name);
-        let ours = points_for_shared_tests(self.grade.test_results.as_ref()?, has_run);
-        let is_explained = is_same_score(exported, self.points)
-            || is_same_score(exported, self.after_penalty(ours, graded));
-        let grade = self.given.scheme.to_grade(exported);
-        (!is_explained).then(|| format!("Gradescope's own scores give {grade}"))
     }
 
     fn describe_unusual_upload(&self, graded: &Attempt) -> Option<String> {

@@ -7,8 +7,7 @@ use crate::ledger::doubt::{Doubt, Reading};
 use crate::ledger::records::StudentRecord;
 use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::Lateness;
-use crate::model::lms;
-use crate::model::submission::{Contents, file_name};
+use crate::model::submission::Contents;
 
 impl GradeReview<'_> {
     /// Checks that no upload which may count earns more than the graded one.
@@ -75,8 +74,6 @@ impl GradeReview<'_> {
     /// Returns a note about code that could earn more, but that the grader cannot use.
     pub(super) fn find_unused_code(&self, graded: &Attempt) -> Option<String> {
         let mut attempts = self.list_rivals();
-        // A commit has most of the files of those before it.
-        attempts.retain(|one| one.submission.commit.is_none());
         if self.could_beat(graded, self.unadjusted_points()) {
             attempts.push(graded);
         }
@@ -91,16 +88,9 @@ impl GradeReview<'_> {
     }
 
     /// Returns a note about a missing upload that could earn more.
-    pub(super) fn find_missing_upload(&self, graded: &Attempt) -> Option<String> {
-        let could_earn_more = |other: &&Attempt| {
-            *other.contents(self.lab) == Contents::Unknown
-                && self
-                    .estimate_from_export(other, graded)
-                    .is_none_or(|points| {
-                        is_more(self.after_penalty(points, other), self.unadjusted_points())
-                    })
-        };
-        let missing = self.list_rivals().into_iter().find(could_earn_more)?;
+    pub(super) fn find_missing_upload(&self) -> Option<String> {
+        let is_unknown = |other: &&Attempt| *other.contents(self.lab) == Contents::Unknown;
+        let missing = self.list_rivals().into_iter().find(is_unknown)?;
         Some(format!("{} is missing, and could earn more", missing.file))
     }
 
@@ -179,38 +169,6 @@ impl GradeReview<'_> {
         Some(results.scores?.total_points())
     }
 
-    /// Returns a note about a sign of earlier uploads. Canvas exports only a student's last upload,
-    /// which leaves a gap in the copy numbers, and a shallow clone lacks the first commits.
-    pub(super) fn find_gap_in_uploads(&self, graded: &Attempt) -> Option<String> {
-        let attempts = &self.record.attempts;
-        let follows_gap =
-            |next: &&Attempt| match (&next.submission.commit, canvas_copy_number(next)) {
-                (Some(commit), _) => commit.is_shallow_boundary,
-                (None, Some(number @ 1..)) => attempts
-                    .iter()
-                    .all(|one| canvas_copy_number(one) != Some(number - 1)),
-                _ => false,
-            };
-        let next = attempts.iter().find(follows_gap)?;
-        let lateness = next.late_finding.lateness;
-        let could_count = match self.record.rule {
-            None | Some(AttemptRule::Best) => true,
-            Some(AttemptRule::OnTime) => lateness.is_late() || !self.tests.passes_first_test,
-            Some(AttemptRule::Latest) => {
-                self.policy.is_too_late(lateness) || !next.has_solution(self.lab)
-            }
-        };
-        (could_count
-            && choice_line(graded).is_none()
-            && is_more(self.max_points(), self.unadjusted_points()))
-        .then(|| {
-            format!(
-                "an upload before {} may be missing, and could earn more",
-                next.file
-            )
-        })
-    }
-
     fn is_ruled_out(&self, other: &Attempt, graded: &Attempt) -> bool {
         // The ledger has already decided how late this solution is.
         if other.has_same_code(graded, self.lab) || self.find_original(other).is_some() {
@@ -271,27 +229,6 @@ impl GradeReview<'_> {
             }
         }
     }
-
-    /// Returns the most that the tests would give `other`, if the export scored it no higher than
-    /// the `graded` upload.
-    fn estimate_from_export(&self, other: &Attempt, graded: &Attempt) -> Option<f64> {
-        let scheme = self.given.scheme;
-        let points = |one: &Attempt| scheme.test_points(&one.submission.exported_score);
-        let shortfall = points(graded)? - points(other)?;
-        (shortfall >= 0.0).then_some(self.tests.points - shortfall)
-    }
-}
-
-/// Returns the number that Canvas added to a file whose name was used before, as in `raft-2.rs`, or
-/// 0 if it added none. Returns `None` if the upload is not a file from Canvas.
-fn canvas_copy_number(attempt: &Attempt) -> Option<u8> {
-    let upload = &attempt.submission;
-    let name = file_name(upload.main_path());
-    let (_, name) = lms::split_canvas_name(&name).filter(|_| *upload.system == lms::CANVAS)?;
-    let mut numbers = name
-        .split('.')
-        .filter_map(|part| part.rsplit_once('-')?.1.parse().ok());
-    Some(numbers.next().unwrap_or(0))
 }
 
 /// Returns the line of `corrections.csv` that chooses `attempt` for grading, if any.
