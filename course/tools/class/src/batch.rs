@@ -12,18 +12,20 @@ use crate::grading::shutdown::Shutdown;
 use crate::grading::similarity::describe_resemblance;
 use crate::grading::test_runs::StoredTestResults;
 use crate::grading::workers::Grader;
-use crate::import::autolab_export::{AutolabGradeExport, remove_submissions_created_by_import};
+use crate::import::autolab_export::remove_submissions_created_by_import;
 use crate::import::grade_book::GradeBook;
 use crate::import::matching::Class;
 use crate::import::roster::Roster;
 use crate::intake::{CollectedUploads, IntakeOptions};
 use crate::ledger::attempt::Decision;
 use crate::ledger::attempt_rule::{AttemptRule, TestPoints, TestSummary};
+use crate::ledger::choice::ChoiceOptions;
 use crate::ledger::corrections::{ClassData, CorrectionSemantics, Corrections};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable, NewLine};
 use crate::ledger::journal::Journal;
-use crate::ledger::records::{ChoiceOptions, Ledger};
+use crate::ledger::records::Ledger;
 use crate::ledger::view;
+use crate::model::lateness::LatePolicy;
 use crate::model::stable_hash::derive_first_seed;
 use crate::model::submission::LazyContents;
 use crate::results::autolab_import::AutolabImport;
@@ -51,7 +53,6 @@ struct ClassRun<'a> {
     configuration: &'a Configuration,
     data: &'a ClassData<'a>,
     corrections: CorrectionsTable,
-    grade_book: Option<&'a GradeBook<'a>>,
     scheme: &'a GradingScheme,
 }
 
@@ -104,6 +105,7 @@ pub fn run(
     let contents = found.submissions.iter().map(|_| LazyContents::default());
     let data = ClassData {
         class: &class,
+        grade_book: grade_book.as_ref(),
         submissions: &found.submissions,
         contents: &contents.collect::<Vec<_>>(),
         claims: &class.match_submissions(&found.submissions),
@@ -117,7 +119,6 @@ pub fn run(
         configuration: &configuration,
         data: &data,
         corrections: update_corrections(arguments, results.as_ref(), &data, &mut journal)?,
-        grade_book: grade_book.as_ref(),
         scheme: &scheme,
     };
     let stored = results.as_ref().zip(configuration.first_seed());
@@ -213,75 +214,61 @@ impl ClassRun<'_> {
     ) -> Result<Ledger> {
         let find_points =
             |solution: &Solution| Some(TestSummary::new(&stored?.read(solution)?.scores?));
-        let mut options = ChoiceOptions {
-            lab: self.lab(),
-            rule: self.configuration.settings.attempt,
-            points: TestPoints {
-                max: self.scheme.points_with_extra_credit,
-                find: &find_points,
-            },
-            earlier_choices: &[],
-        };
-        let earlier_choices = self.find_earlier_choices(students, table, options, journal)?;
-        options.earlier_choices = &earlier_choices;
+        let earlier_policies = self.list_earlier_policies(journal);
+        let resolve = |semantics| Corrections::resolve(table, self.data, journal, semantics);
+        let corrections = resolve(CorrectionSemantics::Current)?;
         let has_legacy_lines = journal.lines.values().any(|line| line.is_legacy);
-        let mut build = |semantics| -> Result<Ledger> {
-            let corrections = Corrections::resolve(table, self.data, journal, semantics)?;
-            Ok(Ledger::build(
-                students,
-                self.data,
-                &corrections,
-                self.grade_book,
-                options,
-                journal,
-            ))
+        let legacy_corrections = has_legacy_lines.then(|| resolve(CorrectionSemantics::Legacy));
+        let mut build = |corrections: &Corrections, policy, earlier_choices: &[usize]| {
+            let data = ClassData {
+                policy,
+                ..*self.data
+            };
+            let options = ChoiceOptions {
+                lab: self.lab(),
+                rule: self.configuration.settings.attempt,
+                points: TestPoints {
+                    max: self.scheme.points_with_extra_credit,
+                    find: &find_points,
+                },
+                earlier_choices,
+            };
+            Ledger::build(students, &data, corrections, options, journal)
         };
-        let mut ledger = build(CorrectionSemantics::Current)?;
-        if has_legacy_lines {
-            ledger.ask_if_legacy_choice_differs(&build(CorrectionSemantics::Legacy)?);
+
+        let mut earlier_choices = Vec::new();
+        for policy in &earlier_policies {
+            for record in build(&corrections, policy, &[]).records {
+                let graded = record.graded_attempt();
+                if graded.is_some_and(|attempt| attempt.decision == Decision::Counts) {
+                    let attempts = graded.into_iter().chain(record.attempt_to_test());
+                    earlier_choices.extend(attempts.map(|attempt| attempt.upload_id));
+                }
+            }
+        }
+        let mut ledger = build(&corrections, self.data.policy, &earlier_choices);
+        if let Some(corrections) = legacy_corrections {
+            let legacy = build(&corrections?, self.data.policy, &earlier_choices);
+            ledger.ask_if_legacy_choice_differs(&legacy);
         }
         Ok(ledger)
     }
 
-    /// Returns the uploads that would count if the class had not been given more time. Only a rule
+    /// Returns the policies with which the class was graded before it got more time. Only a rule
     /// that lets a later upload lower a grade needs them.
-    fn find_earlier_choices(
-        &self,
-        students: &[usize],
-        table: &CorrectionsTable,
-        options: ChoiceOptions<'_>,
-        journal: &mut Journal,
-    ) -> Result<Vec<usize>> {
-        let mut all_limits = journal.graded_time_limits.clone();
-        all_limits.retain(|limits| self.data.policy.time_limits().allows_more_than(*limits));
-        if all_limits.is_empty() || matches!(options.rule, None | Some(AttemptRule::Best)) {
-            return Ok(Vec::new());
+    fn list_earlier_policies(&self, journal: &Journal) -> Vec<LatePolicy> {
+        if matches!(
+            self.configuration.settings.attempt,
+            None | Some(AttemptRule::Best)
+        ) {
+            return Vec::new();
         }
-        let semantics = CorrectionSemantics::Current;
-        let corrections = Corrections::resolve(table, self.data, journal, semantics)?;
-        let mut uploads = Vec::new();
-        for limits in all_limits {
-            let data = ClassData {
-                policy: &self.data.policy.with_time_limits(limits),
-                ..*self.data
-            };
-            let ledger = Ledger::build(
-                students,
-                &data,
-                &corrections,
-                self.grade_book,
-                options,
-                journal,
-            );
-            for record in &ledger.records {
-                let graded = record.graded_attempt();
-                if graded.is_some_and(|attempt| attempt.decision == Decision::Counts) {
-                    let attempts = graded.into_iter().chain(record.attempt_to_test());
-                    uploads.extend(attempts.map(|attempt| attempt.upload_id));
-                }
-            }
-        }
-        Ok(uploads)
+        let policy = self.data.policy;
+        let all_limits = journal.graded_time_limits.iter().copied();
+        all_limits
+            .filter(|&limits| policy.time_limits().allows_more_than(limits))
+            .map(|limits| policy.with_time_limits(limits))
+            .collect()
     }
 
     fn write_ledger(&self, results: &ResultsFolder, ledger: &Ledger) -> Result<()> {
@@ -305,7 +292,7 @@ impl ClassRun<'_> {
                 max_points: self.scheme.points_with_extra_credit,
             },
             policy: self.data.policy,
-            grade_book: self.grade_book,
+            grade_book: self.data.grade_book,
             scheme: self.scheme,
             lab: self.lab(),
         })
@@ -322,11 +309,6 @@ impl ClassRun<'_> {
         console: &mut Console<'_>,
     ) -> Result<()> {
         let options = &self.configuration.options;
-        let autolab_export = self
-            .data
-            .class
-            .roster
-            .and_then(AutolabGradeExport::from_roster);
         let mut rounds = TestRounds::new(self.arguments, grader, stored, self.lab());
         let mut resemblances: HashMap<Solution, Option<String>> = HashMap::new();
         let mut is_first_round = true;
@@ -370,8 +352,8 @@ impl ClassRun<'_> {
             let mut output = OutputWriter {
                 results,
                 ledger: &ledger,
-                grade_book: self.grade_book,
-                autolab: AutolabImport::new(self.data, autolab_export, options)?,
+                grade_book: self.data.grade_book,
+                autolab: AutolabImport::new(self.data, options)?,
                 reviewer,
                 corrections: &self.corrections,
                 question_lines: format_questions(&questions, &self.corrections)?,
@@ -606,12 +588,12 @@ fn print_final_report(
             .is_some_and(AutolabImport::lacks_problems),
         "The grades cannot be imported, because the assessment lacks problems. See above."
     );
-    if let Some(book) = run.grade_book {
+    if let Some(book) = run.data.grade_book {
         let part = run.configuration.options.lab_part();
         let is_named = run.configuration.settings.column.is_some();
         book.check_column(run.lab().number(), &part.to_string(), is_named)?;
     }
-    if let Some(book) = run.grade_book
+    if let Some(book) = run.data.grade_book
         && let Some(max) = book.max_grade()
     {
         let is_rejected = book.rejects_grades_above_maximum()

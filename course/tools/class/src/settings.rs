@@ -4,11 +4,11 @@
 use crate::cli::Arguments;
 use crate::grader_args::GraderArgs;
 use crate::ledger::attempt_rule::AttemptRule;
-use crate::model::lateness::{LatePolicy, parse_deadline};
+use crate::model::lateness::{LatePolicy, parse_deadline, parse_time_with_offset};
 use anyhow::{Context, Result, ensure};
 use grade::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use jiff::SignedDuration;
-use jiff::tz::{self, TimeZone};
+use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{self, PathBuf};
@@ -109,18 +109,14 @@ impl Settings {
             parse_deadline(text, &zone)
                 .with_context(|| format!("The stored deadline {text:?} is invalid. Pass --due."))
         };
-        let has_offset = |text: &str| {
-            let [in_utc, elsewhere] = [0, 1].map(|hours| TimeZone::fixed(tz::offset(hours)));
-            parse_deadline(text, &in_utc) == parse_deadline(text, &elsewhere)
-        };
+        let due_with_offset = self.due.as_deref().and_then(parse_time_with_offset);
         Ok(LatePolicy {
             deadline: self.due.as_ref().map(parse).transpose()?,
             has_late_penalty: self.late_rule,
             percent_per_day: self.late_percent.unwrap_or(LATE_PENALTY_PERCENT_PER_DAY),
             max_days: self.late_days.unwrap_or(MAX_LATE_DAYS),
             grace: SignedDuration::from_mins(self.grace_minutes.unwrap_or(0).into()),
-            is_zone_assumed: self.time_zone.is_none()
-                && !self.due.as_deref().is_some_and(has_offset),
+            is_zone_assumed: self.time_zone.is_none() && due_with_offset.is_none(),
             zone,
         })
     }

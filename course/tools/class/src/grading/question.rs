@@ -120,15 +120,11 @@ pub fn format_questions(questions: &[Question], table: &CorrectionsTable) -> Res
 
 /// Breaks `sentence` into lines at spaces. The first line starts with `indent`.
 fn wrap_sentence(indent: &str, sentence: &str) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in sentence.split(' ') {
-        match lines.last_mut() {
-            None => lines.push(format!("{indent}{word}")),
-            Some(line) if line.chars().count() + 1 + word.chars().count() <= MAX_LINE_CHARS => {
-                *line += &format!(" {word}");
-            }
-            Some(_) => lines.push(format!("{CONTINUATION_INDENT}{word}")),
-        }
-    }
-    lines
+    let options = textwrap::Options::new(MAX_LINE_CHARS)
+        .initial_indent(indent)
+        .subsequent_indent(CONTINUATION_INDENT)
+        .word_splitter(textwrap::WordSplitter::NoHyphenation)
+        .break_words(false);
+    let lines = textwrap::wrap(sentence, options);
+    lines.into_iter().map(String::from).collect()
 }

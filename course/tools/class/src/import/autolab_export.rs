@@ -6,6 +6,7 @@
 use crate::import::autolab_table::{find_column, find_time_and_total_columns};
 use crate::import::roster::Roster;
 use crate::model::identifier::{Kind, normalize_id, normalize_name};
+use crate::model::lateness::parse_time_with_offset;
 use crate::model::lms;
 use crate::model::submission::Submission;
 use crate::tables::reader::{cell, parse_number};
@@ -75,6 +76,7 @@ impl<'a> AutolabGradeExport<'a> {
     /// Returns the time of the student's latest submission. The error says why it is unknown.
     pub fn submission_time(&self, student: usize) -> Result<Timestamp, String> {
         let text = self.cell(student, self.time_column);
+        // The offset cannot be guessed, because Autolab uses the zone of the instructor's browser.
         parse_time_with_offset(text).ok_or_else(|| {
             let line = self.roster.table.line_numbers[self.roster.students[student].row];
             format!(
@@ -133,19 +135,4 @@ pub fn find_latest_autolab_submission(submissions: &[Submission], email: &str) -
 pub fn autolab_account_email(submission: &Submission) -> Option<String> {
     let email = submission.authors.first()?.get(Kind::Email)?;
     (*submission.system == lms::AUTOLAB).then(|| normalize_id(email))
-}
-
-/// Parses a time such as "2026-12-01 23:59:30 -0500" or "2026-12-02 04:59:30 UTC".
-///
-/// Returns `None` if the text has no UTC offset. The offset cannot be guessed, because Autolab
-/// exports times in the zone of the instructor's browser.
-fn parse_time_with_offset(text: &str) -> Option<Timestamp> {
-    let words: Vec<&str> = text.split_whitespace().collect();
-    match words[..] {
-        [day, clock, zone] if zone.eq_ignore_ascii_case("UTC") => {
-            format!("{day}T{clock}Z").parse().ok()
-        }
-        [day, clock, offset] => format!("{day}T{clock}{offset}").parse().ok(),
-        _ => text.parse().ok(),
-    }
 }

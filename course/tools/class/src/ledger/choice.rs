@@ -10,18 +10,25 @@ use crate::model::lms;
 use crate::model::submission::Contents;
 use grade::lab::Lab;
 
-/// Chooses which of one student's uploads is graded.
-pub struct UploadChooser<'a> {
-    pub student: &'a str,
+/// How to choose among a student's attempts.
+#[derive(Clone, Copy)]
+pub struct ChoiceOptions<'a> {
+    /// The lab whose source files are compared.
     pub lab: Lab,
-    pub policy: &'a LatePolicy,
     /// Which attempt counts, or `None` if the instructor has not said.
     pub rule: Option<AttemptRule>,
     pub points: TestPoints<'a>,
-    /// The index of the attempt that the instructor chose to grade, if any.
-    pub instructors_choice: Option<usize>,
     /// The uploads that would count if the class had not been given more time.
     pub earlier_choices: &'a [usize],
+}
+
+/// Chooses which of one student's uploads is graded.
+pub struct UploadChooser<'a> {
+    pub student: &'a str,
+    pub policy: &'a LatePolicy,
+    pub options: ChoiceOptions<'a>,
+    /// The index of the attempt that the instructor chose to grade, if any.
+    pub instructors_choice: Option<usize>,
 }
 
 /// The indexes of the attempts that matter to a student's grade.
@@ -64,7 +71,7 @@ impl UploadChooser<'_> {
             let attempt = &attempts[index];
             let is_repeat_of = |graded: usize| {
                 let graded = &attempts[graded];
-                attempt.is_newer_than(graded) && attempt.has_same_code(graded, self.lab)
+                attempt.is_newer_than(graded) && attempt.has_same_code(graded, self.options.lab)
             };
             attempts[index].decision = if self.is_too_late(attempt) {
                 Decision::TooLate
@@ -101,7 +108,7 @@ impl UploadChooser<'_> {
     }
 
     fn find_original(&self, attempts: &[Attempt], index: usize) -> usize {
-        find_original(attempts, index, self.policy, self.lab)
+        find_original(attempts, index, self.policy, self.options.lab)
     }
 
     /// Returns whether the late policy accepts both the attempt at `index` and the upload that it
@@ -131,8 +138,8 @@ impl UploadChooser<'_> {
         let is_new = |other: &&Attempt| {
             let is_assigned_later = other.assigned_on_line > Some(verdict.line)
                 && other.submission.account != chosen.submission.account;
-            is_assigned_later
-                || is_new_since(attempts, other, verdict.file.written_after_run, self.lab)
+            let seen_run = verdict.file.written_after_run;
+            is_assigned_later || is_new_since(attempts, other, seen_run, self.options.lab)
         };
         if let Some(new) = rivals.iter().map(|&rival| &attempts[rival]).find(is_new) {
             let fact = format!("{line} chose {}, but {} is new", chosen.file, new.file);
@@ -159,7 +166,7 @@ impl UploadChooser<'_> {
             let is_late = |i: usize| attempts[i].late_finding.lateness.is_late();
             !is_late(index) && !is_late(original)
         });
-        let choice = match self.rule {
+        let choice = match self.options.rule {
             // Without a rule, the review of the grade asks if an earlier attempt earns more.
             None | Some(AttemptRule::Latest) => {
                 Choice::settled(self.find_latest(attempts, &accepted)?)
@@ -232,7 +239,8 @@ impl UploadChooser<'_> {
         };
         let mut rivals = vec![graded];
         for &index in accepted {
-            if self.earlier_choices.contains(&attempts[index].upload_id) {
+            let upload_id = attempts[index].upload_id;
+            if self.options.earlier_choices.contains(&upload_id) {
                 rivals.push(self.find_original(attempts, index));
             }
         }
@@ -281,7 +289,7 @@ impl UploadChooser<'_> {
             });
         }
         // If such an upload is not missing, the grader will report why it cannot be read.
-        let is_unknown = |&i: &usize| *attempts[i].contents(self.lab) == Contents::Unknown;
+        let is_unknown = |&i: &usize| *attempts[i].contents(self.options.lab) == Contents::Unknown;
         let index = match rivals.into_iter().find(is_unknown).or(best) {
             Some(index) => index,
             None => self.find_latest(attempts, accepted)?,
@@ -306,9 +314,9 @@ impl UploadChooser<'_> {
     fn compare<'s>(&'s self, attempts: &'s [Attempt]) -> Comparison<'s> {
         Comparison {
             attempts,
-            points: self.points,
+            points: self.options.points,
             policy: self.policy,
-            lab: self.lab,
+            lab: self.options.lab,
         }
     }
 
@@ -321,7 +329,7 @@ impl UploadChooser<'_> {
         };
         let is_replacement =
             |other: &Attempt| !other.submission.is_missing() && other.is_newer_than(attempt);
-        if !attempt.has_solution(self.lab) {
+        if !attempt.has_solution(self.options.lab) {
             return Err(Doubt::about_missing_upload(attempt));
         }
         if self.instructors_choice == Some(index) || attempts.iter().any(is_replacement) {
@@ -351,7 +359,7 @@ impl UploadChooser<'_> {
             let is_by_hand = |one: &Attempt| *one.submission.system == lms::COLLECTED_BY_HAND;
             is_by_hand(first) == is_by_hand(other)
                 && other.claim.account != first.claim.account
-                && !first.has_same_code(other, self.lab)
+                && !first.has_same_code(other, self.options.lab)
         };
         match unassigned.iter().find(is_by_another_person) {
             Some(other) => {
@@ -372,13 +380,13 @@ impl UploadChooser<'_> {
         let mut rivals = tied.to_vec();
         if rivals.len() > 1 {
             // An archive without a solution, such as one with logs, does not compete.
-            rivals.retain(|&index| attempts[index].has_solution(self.lab));
+            rivals.retain(|&index| attempts[index].has_solution(self.options.lab));
         }
         let [first, ref others @ ..] = rivals[..] else {
             return Ok(tied[0]);
         };
         let attempt = &attempts[first];
-        let differs = |other: &&Attempt| !attempt.has_same_code(other, self.lab);
+        let differs = |other: &&Attempt| !attempt.has_same_code(other, self.options.lab);
         match others.iter().map(|&index| &attempts[index]).find(differs) {
             Some(other) => {
                 let fact = format!("either {} or {} may be newer", attempt.file, other.file);

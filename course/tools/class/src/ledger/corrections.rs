@@ -3,6 +3,7 @@
 //! Each line names a student, a file or both. A non-empty cell replaces the same cell of any
 //! earlier line about that student or file.
 
+use crate::import::grade_book::GradeBook;
 use crate::import::matching::{AuthorClaim, Class};
 use crate::ledger::correction_values::{
     Extension, find_students, parse_days, parse_extension, parse_yes_or_no,
@@ -15,7 +16,7 @@ use crate::model::lateness::LatePolicy;
 use crate::model::submission::{LazyContents, Submission, relative_path};
 use crate::tables::reader::parse_number;
 use anyhow::{Context, Result, ensure};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use unicode_normalization::UnicodeNormalization;
 
@@ -125,13 +126,14 @@ pub struct Corrections {
     pub days_late: Vec<DaysLateCorrection>,
     pub students: HashMap<usize, StudentCorrections>,
     /// Warnings for the instructor about lines that may not do what was intended, by line number.
-    pub notices: BTreeMap<usize, Vec<String>>,
+    pub notices: BTreeSet<(usize, String)>,
 }
 
 /// The students, their uploads and the late policy, before any corrections are applied.
 #[derive(Clone, Copy)]
 pub struct ClassData<'a> {
     pub class: &'a Class<'a>,
+    pub grade_book: Option<&'a GradeBook<'a>>,
     pub submissions: &'a [Submission],
     /// The contents of each submission.
     pub contents: &'a [LazyContents],
@@ -198,11 +200,7 @@ impl Corrections {
     }
 
     fn add_notice(&mut self, line: usize, text: impl Into<String>) {
-        let notices = self.notices.entry(line).or_default();
-        let text = text.into();
-        if !notices.contains(&text) {
-            notices.push(text);
-        }
+        self.notices.insert((line, text.into()));
     }
 
     fn add(

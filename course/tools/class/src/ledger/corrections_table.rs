@@ -2,7 +2,9 @@
 
 use crate::model::identifier::normalize_name;
 use crate::tables::reader::{Row, Table, cell, parse_number, parse_table};
-use crate::tables::writer::{escape_formula, spreadsheet_table, to_csv, unescape_formula};
+use crate::tables::writer::{
+    escape_formula, rows_to_csv, spreadsheet_table, to_csv, unescape_formula,
+};
 use anyhow::{Result, bail, ensure};
 use std::collections::HashMap;
 use unicode_normalization::UnicodeNormalization;
@@ -155,11 +157,7 @@ impl CorrectionsTable {
     }
 
     fn format_row(&self, row: Row) -> Result<String> {
-        let csv = to_csv(&Table {
-            rows: vec![row],
-            separator: self.table.separator,
-            ..Table::default()
-        })?;
+        let csv = rows_to_csv(vec![row], self.table.separator)?;
         Ok(String::from_utf8(csv)?.trim_end().to_string())
     }
 

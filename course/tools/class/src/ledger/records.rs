@@ -3,11 +3,11 @@
 //! Every fact has a source that the instructor can check. If a fact that affects a grade is unknown
 //! or ambiguous, the ledger records a [`Doubt`].
 
-use crate::import::grade_book::{ExistingGrade, GradeBook, is_same_score};
+use crate::import::grade_book::{ExistingGrade, is_same_score};
 use crate::import::matching::AuthorClaim;
 use crate::ledger::attempt::{Attempt, Decision};
-use crate::ledger::attempt_rule::{AttemptRule, TestPoints};
-use crate::ledger::choice::{Choice, UploadChooser};
+use crate::ledger::attempt_rule::AttemptRule;
+use crate::ledger::choice::{Choice, ChoiceOptions, UploadChooser};
 use crate::ledger::corrections::{
     ClassData, Corrections, DaysLateTarget, OwnerAssignment, StudentCorrections, UploadVerdict,
     describe_correction_line,
@@ -22,9 +22,8 @@ use crate::ledger::staff_commits::Staff;
 use crate::model::lateness::{Lateness, LatenessFinding};
 use crate::model::lms;
 use crate::model::submission::Submission;
-use grade::lab::Lab;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 /// The table of all uploads. It says who made each one, how late it is, and whether it is graded.
 #[derive(Default)]
@@ -36,17 +35,6 @@ pub struct Ledger {
     /// Warnings about lines of `corrections.csv` that have no effect, or may have an unintended
     /// one.
     pub notices: Vec<String>,
-}
-
-/// How to choose among a student's attempts.
-#[derive(Clone, Copy)]
-pub struct ChoiceOptions<'a> {
-    /// The lab whose source files are compared.
-    pub lab: Lab,
-    pub rule: Option<AttemptRule>,
-    pub points: TestPoints<'a>,
-    /// The uploads that would count if the class had not been given more time.
-    pub earlier_choices: &'a [usize],
 }
 
 /// The ledger's entries for one student.
@@ -140,7 +128,6 @@ impl Ledger {
         students: &[usize],
         data: &ClassData<'_>,
         corrections: &Corrections,
-        grade_book: Option<&GradeBook<'_>>,
         options: ChoiceOptions<'_>,
         journal: &mut Journal,
     ) -> Ledger {
@@ -154,7 +141,7 @@ impl Ledger {
             ownership,
             staff: Staff::find(data.submissions),
         };
-        let build_record = |&student| builder.build_record(student, grade_book, journal);
+        let build_record = |&student| builder.build_record(student, journal);
         let records: Vec<StudentRecord> = students.iter().map(build_record).collect();
         Ledger {
             notices: builder.list_notices(&records),
@@ -215,13 +202,9 @@ struct LedgerBuilder<'a> {
 }
 
 impl LedgerBuilder<'_> {
-    fn build_record(
-        &self,
-        student: usize,
-        grade_book: Option<&GradeBook<'_>>,
-        journal: &mut Journal,
-    ) -> StudentRecord {
+    fn build_record(&self, student: usize, journal: &mut Journal) -> StudentRecord {
         let policy = self.data.policy;
+        let grade_book = self.data.grade_book;
         let existing_grade =
             grade_book.map_or(ExistingGrade::Empty, |book| book.existing_grade(student));
         let member = &self.data.class.members[student];
@@ -233,12 +216,7 @@ impl LedgerBuilder<'_> {
             _ => None,
         };
         let mut attempts = self.collect_attempts(student);
-        let ChoiceOptions {
-            lab,
-            rule,
-            points,
-            earlier_choices,
-        } = self.options;
+        let ChoiceOptions { lab, rule, .. } = self.options;
         rule_out_uploads_without_solution(&mut attempts, lab);
         let override_line = self.apply_account_override(student, &mut attempts);
         let instructors_choice = find_instructors_choice(&mut attempts, override_line);
@@ -253,19 +231,16 @@ impl LedgerBuilder<'_> {
         lateness_finder.set_lateness(&mut attempts, journal);
         self.staff.rule_out_late_merges(&mut attempts);
 
+        let mut options = self.options;
+        // An excused student gets feedback, but has no grade that is worth comparing.
+        if excused_by.is_some() {
+            options.rule = Some(AttemptRule::Latest);
+        }
         let chooser = UploadChooser {
             student: &member.name,
-            lab,
             policy,
-            // An excused student gets feedback, but has no grade that is worth comparing.
-            rule: if excused_by.is_some() {
-                Some(AttemptRule::Latest)
-            } else {
-                rule
-            },
-            points,
+            options,
             instructors_choice,
-            earlier_choices,
         };
         let (mut choice, mut doubt) = match chooser.choose(&mut attempts) {
             Ok(choice) => (choice, None),
@@ -452,12 +427,7 @@ impl LedgerBuilder<'_> {
     /// values that have no effect on any grade.
     fn list_notices(&self, records: &[StudentRecord]) -> Vec<String> {
         let mut notices = self.corrections.notices.clone();
-        let mut add_notice = |line: usize, text: &str| {
-            let texts = notices.entry(line).or_default();
-            if !texts.iter().any(|other| other == text) {
-                texts.push(text.to_string());
-            }
-        };
+        let mut add_notice = |line: usize, text: &str| notices.insert((line, text.to_string()));
         let attempts = || records.iter().flat_map(|record| &record.attempts);
         let lateness_matters =
             self.data.policy.has_late_penalty || self.options.rule == Some(AttemptRule::OnTime);
@@ -502,17 +472,9 @@ impl LedgerBuilder<'_> {
                 add_notice(line, &text);
             }
         }
-        format_notices(&notices)
+        let describe = |(line, text)| format!("{}: {text}.", describe_correction_line(line));
+        notices.into_iter().map(describe).collect()
     }
-}
-
-fn format_notices(notices: &BTreeMap<usize, Vec<String>>) -> Vec<String> {
-    let mut lines = Vec::new();
-    for (&line, texts) in notices {
-        let source = describe_correction_line(line);
-        lines.extend(texts.iter().map(|text| format!("{source}: {text}.")));
-    }
-    lines
 }
 
 /// Returns the index of the attempt that the instructor most recently chose to grade. The choice

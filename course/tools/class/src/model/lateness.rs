@@ -231,17 +231,25 @@ pub fn parse_deadline(text: &str, zone: &TimeZone) -> Option<ZonedDateTime> {
     )
 }
 
+/// Parses a time such as "2026-12-01 23:59:30 -0500", whose offset may also be "UTC" or "Z".
+pub fn parse_time_with_offset(text: &str) -> Option<Timestamp> {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    match words[..] {
+        [day, clock, zone] if zone.eq_ignore_ascii_case("UTC") => {
+            format!("{day}T{clock}Z").parse().ok()
+        }
+        [day, clock, offset] => format!("{day}T{clock}{offset}").parse().ok(),
+        _ => text.parse().ok(),
+    }
+}
+
 /// Parses a time as course systems and people write it. A time without an offset is in `zone`.
 pub fn parse_time(text: &str, zone: &TimeZone) -> Option<Timestamp> {
-    if let Ok(time) = text.parse() {
+    if let Some(time) = parse_time_with_offset(text) {
         return Some(time);
     }
     let words: Vec<&str> = text.split(' ').collect();
     let text = match words[..] {
-        // Gradescope writes "2026-12-01 22:59:59.123 Z".
-        [day, clock, offset] if offset.starts_with(['Z', '+', '-']) => {
-            return format!("{day}T{clock}{offset}").parse().ok();
-        }
         // Brightspace writes "Dec 1, 2026 1059 PM" or "1 December 2026 1059 PM".
         [month, day, year, clock, half] if clock.is_ascii() && clock.len() > 2 => {
             let (hour, minute) = clock.split_at(clock.len() - 2);

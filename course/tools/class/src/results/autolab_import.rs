@@ -10,14 +10,13 @@ use crate::import::autolab_export::{
     AutolabGradeExport, autolab_account_email, find_latest_autolab_submission,
 };
 use crate::import::autolab_problems::AutolabProblems;
-use crate::ledger::attempt::Attempt;
 use crate::ledger::corrections::ClassData;
 use crate::ledger::recorded_lateness::AutolabFormula;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::Lateness;
-use crate::tables::reader::{Row, Table, parse_number};
-use crate::tables::writer::{escape_formula, to_csv};
+use crate::tables::reader::{Row, parse_number};
+use crate::tables::writer::escape_formula;
 use anyhow::Result;
 use grade::Options;
 use std::collections::BTreeMap;
@@ -73,33 +72,10 @@ struct ImportTable {
     caveats: BTreeMap<ImportCaveat, Vec<String>>,
 }
 
-/// The submission in Autolab to which the import attaches a student's scores.
-enum TargetSubmission<'a> {
-    /// The student has no submission, so Autolab creates an empty one that is on time.
-    CreatedByImport,
-    /// The student's latest submission in Autolab, which is this attempt.
-    Attempt(&'a Attempt),
-    /// Autolab has a submission that is not among the student's uploads in the ledger.
-    NotInLedger,
-}
-
-impl TargetSubmission<'_> {
-    fn lateness(&self) -> Lateness {
-        match self {
-            TargetSubmission::CreatedByImport => Lateness::ON_TIME,
-            TargetSubmission::Attempt(attempt) => attempt.late_finding.lateness,
-            TargetSubmission::NotInLedger => Lateness::Unknown,
-        }
-    }
-}
-
 impl<'a> AutolabImport<'a> {
     /// Returns `None` if neither the submissions nor the roster are from Autolab.
-    pub fn new(
-        data: &'a ClassData<'a>,
-        export: Option<AutolabGradeExport<'a>>,
-        options: &Options,
-    ) -> Result<Option<AutolabImport<'a>>> {
+    pub fn new(data: &'a ClassData<'a>, options: &Options) -> Result<Option<AutolabImport<'a>>> {
+        let export = data.class.roster.and_then(AutolabGradeExport::from_roster);
         let mut emails = data.submissions.iter().filter_map(autolab_account_email);
         if export.is_none() && emails.next().is_none() {
             return Ok(None);
@@ -205,9 +181,9 @@ impl<'a> AutolabImport<'a> {
 
     fn build_table(&self, ledger: &Ledger, grades: &[Grade]) -> ImportTable {
         let mut sheet = ImportTable::default();
-        for (student, (record, grade)) in ledger.records.iter().zip(grades).enumerate() {
+        for (record, grade) in ledger.records.iter().zip(grades) {
             let mut caveats = Vec::new();
-            let row = self.build_row(student, record, grade, &mut caveats);
+            let row = self.build_row(record, grade, &mut caveats);
             sheet.rows.push(row);
             for caveat in caveats {
                 let names = sheet.caveats.entry(caveat).or_default();
@@ -221,7 +197,6 @@ impl<'a> AutolabImport<'a> {
     /// student. Adds any warnings about the student to `caveats`.
     fn build_row(
         &self,
-        student: usize,
         record: &StudentRecord,
         grade: &Grade,
         caveats: &mut Vec<ImportCaveat>,
@@ -235,11 +210,10 @@ impl<'a> AutolabImport<'a> {
         let email = find_email(record);
         let mut scores = None;
         if grade.overridden_points.is_some() {
-            scores = self.complete_exported_scores(student, grade);
+            scores = self.complete_exported_scores(record.student, grade);
         } else if grade.status == Status::Graded {
             if let Some(email) = &email {
-                let target = self.find_target_submission(student, record, email);
-                scores = self.compute_scores(record, grade, &target, caveats);
+                scores = self.compute_scores(record, grade, email, caveats);
             }
             if scores.is_none() {
                 caveats.push(ImportCaveat::NoScores);
@@ -267,23 +241,6 @@ impl<'a> AutolabImport<'a> {
         )
     }
 
-    fn find_target_submission<'r>(
-        &self,
-        student: usize,
-        record: &'r StudentRecord,
-        email: &str,
-    ) -> TargetSubmission<'r> {
-        let latest = find_latest_autolab_submission(self.data.submissions, email);
-        if latest.is_none() && !self.export.is_some_and(|e| e.has_submission(student)) {
-            return TargetSubmission::CreatedByImport;
-        }
-        let attempt = record
-            .attempts
-            .iter()
-            .find(|one| Some(one.upload_id) == latest);
-        attempt.map_or(TargetSubmission::NotInLedger, TargetSubmission::Attempt)
-    }
-
     /// Returns the score to import for each graded problem.
     ///
     /// Without `--late-rule`, the scores add up to the student's points. With it, those points
@@ -293,14 +250,23 @@ impl<'a> AutolabImport<'a> {
         &self,
         record: &StudentRecord,
         grade: &Grade,
-        target: &TargetSubmission<'_>,
+        email: &str,
         caveats: &mut Vec<ImportCaveat>,
     ) -> Option<Vec<f64>> {
         let mut scores = self.test_scores(grade)?;
         let points = grade.points?;
         let has_late_penalty = self.data.policy.has_late_penalty;
+        let latest_id = find_latest_autolab_submission(self.data.submissions, email);
+        let mut attempts = record.attempts.iter();
+        let latest = attempts.find(|one| Some(one.upload_id) == latest_id);
+        let lateness = match (latest, latest_id) {
+            (Some(latest), _) => latest.late_finding.lateness,
+            (None, Some(_)) => Lateness::Unknown,
+            // The import creates an empty submission that is on time.
+            (None, None) => Lateness::ON_TIME,
+        };
         let formula = record.autolab.unwrap_or(AutolabFormula {
-            lateness: target.lateness(),
+            lateness,
             tweak: 0.0,
         });
         let test_total: f64 = scores.iter().sum();
@@ -313,18 +279,14 @@ impl<'a> AutolabImport<'a> {
         } else {
             formula.sum_for_total(points, self.data.policy)?
         };
-        if let TargetSubmission::Attempt(latest) = target
-            && record
-                .graded_attempt()
-                .is_none_or(|one| one.upload_id != latest.upload_id)
-        {
+        if latest.is_some() && record.graded_attempt().map(|one| one.upload_id) != latest_id {
             caveats.push(ImportCaveat::GradedVersionIsNotLatest);
         }
 
         let adjustment = record.adjustment();
         if adjustment.is_some() {
             caveats.push(ImportCaveat::ScoresIncludeAdjustment);
-            if !has_late_penalty && target.lateness() != Lateness::ON_TIME {
+            if !has_late_penalty && formula.lateness != Lateness::ON_TIME {
                 caveats.push(ImportCaveat::LatePenaltyScalesAdjustment);
             }
         }
@@ -348,15 +310,6 @@ impl<'a> AutolabImport<'a> {
         let find = |problem: &&str| Some(scores.iter().find(|(name, _)| name == problem)?.1);
         graded.iter().map(find).collect()
     }
-}
-
-/// Returns the file with these `rows`.
-pub fn rows_to_csv(rows: impl Iterator<Item = Row>) -> Result<Vec<u8>> {
-    to_csv(&Table {
-        rows: rows.collect(),
-        separator: b',',
-        ..Table::default()
-    })
 }
 
 /// Returns the email address that identifies a student in Autolab.

@@ -89,19 +89,13 @@ impl ResultsFolder {
     }
 
     pub fn read_journal(&self) -> Result<Journal> {
-        let is_ours = self.path.join(SETTINGS_FILE).exists();
-        match self.read(JOURNAL_FILE)?.map(|b| serde_json::from_slice(&b)) {
-            Some(Ok(journal)) => Ok(journal),
-            Some(Err(error)) if is_ours => Err(error).with_context(|| {
-                let path = self.path.join(JOURNAL_FILE);
-                format!(
-                    "{} is damaged. Delete it, and check the corrections against the ledger",
-                    path.display()
-                )
-            }),
-            Some(Err(_)) => bail!(self.describe_file_conflict(JOURNAL_FILE)),
-            None => Ok(Journal::default()),
+        let advice = "Delete it, and check the corrections against the ledger";
+        let journal = self.read_json(JOURNAL_FILE, advice);
+        let exists = |name| self.path.join(name).exists();
+        if journal.is_err() && exists(JOURNAL_FILE) && !exists(SETTINGS_FILE) {
+            bail!(self.describe_file_conflict(JOURNAL_FILE));
         }
+        Ok(journal?.unwrap_or_default())
     }
 
     pub fn save_journal(&self, journal: &Journal) -> Result<()> {
@@ -109,16 +103,7 @@ impl ResultsFolder {
     }
 
     pub fn read_settings(&self) -> Result<Option<Settings>> {
-        let Some(bytes) = self.read(SETTINGS_FILE)? else {
-            return Ok(None);
-        };
-        serde_json::from_slice(&bytes).map(Some).with_context(|| {
-            let path = self.path.join(SETTINGS_FILE);
-            format!(
-                "{} is damaged. Delete it and repeat all options",
-                path.display()
-            )
-        })
+        self.read_json(SETTINGS_FILE, "Delete it and repeat all options")
     }
 
     pub fn save_settings(&self, settings: &Settings) -> Result<()> {
@@ -149,7 +134,7 @@ impl ResultsFolder {
     /// Returns the last grade that each student was given. If an earlier release graded the class,
     /// those grades come from its tables, so this must be called before they are replaced.
     pub fn read_given_grades(&self) -> Result<BTreeMap<String, GivenGrade>> {
-        if let Some(given) = self.read_json(GIVEN_GRADES_FILE)? {
+        if let Some(given) = self.read_json(GIVEN_GRADES_FILE, "Restore it, or delete it")? {
             return Ok(given);
         }
         let points = GradeHistory::from_score_table(&self.path.join(SCORES_FILE));
@@ -167,12 +152,12 @@ impl ResultsFolder {
         self.write_state(GIVEN_GRADES_FILE, serde_json::to_string(&given.students)?)
     }
 
-    /// Reads a JSON file, or returns `None` if there is none.
-    pub fn read_json<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
+    /// Reads a JSON file, or returns `None` if there is none. `advice` is for a damaged file.
+    pub fn read_json<T: DeserializeOwned>(&self, name: &str, advice: &str) -> Result<Option<T>> {
         let parsed = self.read(name)?.map(|bytes| serde_json::from_slice(&bytes));
         parsed.transpose().with_context(|| {
             let path = self.path.join(name);
-            format!("{} is damaged. Restore it, or delete it", path.display())
+            format!("{} is damaged. {advice}", path.display())
         })
     }
 

@@ -2,6 +2,7 @@
 //! This module infers the missing information from the tables in such a folder.
 
 use crate::cli::Arguments;
+use crate::import::grade_book::is_same_score;
 use crate::ledger::journal::{Journal, RosterTimeRecord};
 use crate::model::submission::{Submission, read_solution, relative_path};
 use crate::results::folder::{GRADE_BOOK_FILE, LEDGER_FILE, ResultsFolder, SCORES_FILE};
@@ -15,10 +16,6 @@ use std::path::Path;
 
 /// The text that marks a late penalty in `scores.csv`, as releases up to 5a1d6b8 wrote it.
 const LATE_PENALTY_PHRASE: &str = ", which costs ";
-
-/// How much a grade in the old grade book may differ from a student's points because of rounding. A
-/// larger difference shows that the grades were scaled.
-const MAX_ROUNDING_ERROR: f64 = 0.051;
 
 /// The index of the "student" column in the ledger of releases up to 1b70bc3c.
 const STUDENT_COLUMN: usize = 0;
@@ -52,7 +49,7 @@ pub fn check_legacy_options_are_repeated(
     }
     let is_in_grade_book = |points: f64| {
         let mut numbers = grade_book.iter().flatten().filter_map(|c| parse_number(c));
-        numbers.any(|number| (number - points).abs() < MAX_ROUNDING_ERROR)
+        numbers.any(|number| is_same_score(number, points))
     };
     let mut points = scores.iter().filter_map(|row| parse_number(cell(row, 1)));
     if uses_grade_book

@@ -8,7 +8,7 @@ use crate::ledger::corrections_table::CorrectionsTable;
 use crate::ledger::records::Ledger;
 use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::LatePolicy;
-use crate::results::autolab_import::{self, AutolabImport};
+use crate::results::autolab_import::AutolabImport;
 use crate::results::feedback::{build_moodle_feedback_archive, feedback_text};
 use crate::results::folder::{
     AUTOLAB_FILE, GRADE_BOOK_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, SCORES_FILE,
@@ -17,6 +17,7 @@ use crate::results::folder::{
 use crate::results::import_file::ImportFile;
 use crate::results::report::{Report, ReportInput};
 use crate::results::score_export;
+use crate::tables::writer::rows_to_csv;
 use anyhow::Result;
 use handin::Solution;
 use jiff::ZonedDateTime;
@@ -92,7 +93,7 @@ impl OutputWriter<'_> {
         let autolab_csv = match &self.autolab {
             Some(autolab) => {
                 let rows = autolab.rows(self.ledger, &grades).into_iter().flatten();
-                Some(autolab_import::rows_to_csv(rows)?).filter(|csv| !csv.is_empty())
+                Some(rows_to_csv(rows.collect(), b',')?).filter(|csv| !csv.is_empty())
             }
             None => score_export::to_autolab_csv(&grades).map(String::into_bytes),
         };
@@ -184,7 +185,7 @@ impl OutputWriter<'_> {
             let rows = students.iter().filter_map(|&student| rows[student].clone());
             return Ok(Some(ImportFile {
                 name: AUTOLAB_FILE,
-                csv: autolab_import::rows_to_csv(rows)?,
+                csv: rows_to_csv(rows.collect(), b',')?,
                 students,
             }));
         }

@@ -14,6 +14,7 @@ use crate::tables::writer::to_aligned_text;
 use anyhow::Result;
 use grade::escape_html;
 use handin::Solution;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -175,7 +176,8 @@ impl Report {
             Cell::Text(text) => format!("<td>{}", escape_html(text)),
             Cell::NoWrapText(text) => format!("<td class=label>{}", escape_html(text)),
             Cell::StudentLink(name) => {
-                let url = percent_encode(&feedback_file_name(name));
+                let url =
+                    feedback_file_name(&utf8_percent_encode(name, NON_ALPHANUMERIC).to_string());
                 format!("<td><a href=\"{url}\">{}</a>", escape_html(name))
             }
             Cell::CountWithBar(count) => {
@@ -568,16 +570,4 @@ fn identical_submissions(ledger: &Ledger, solutions: &[Option<Solution>]) -> Sec
         rows: rows.collect(),
         ..Section::default()
     }
-}
-
-/// Encodes a file name as a relative URL.
-fn percent_encode(name: &str) -> String {
-    let encode = |byte: u8| {
-        if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
-            char::from(byte).to_string()
-        } else {
-            format!("%{byte:02X}")
-        }
-    };
-    name.bytes().map(encode).collect()
 }

@@ -43,13 +43,13 @@ impl TestSetup {
     /// Reads the setup, or infers it if an earlier release graded the class. This writes nothing.
     pub fn read(results: &ResultsFolder) -> Result<TestSetup> {
         let mut setup = TestSetup::new();
-        let rubric = results.read_json(RUBRIC_FILE)?;
+        let rubric = results.read_json(RUBRIC_FILE, "Restore it, or delete it")?;
         let options_text = results.read(OPTIONS_FILE)?.unwrap_or_default();
         let options_text = String::from_utf8_lossy(&options_text);
         let stored_args = results.read_grader_args().unwrap_or_default();
         let stored_options = stored_args.and_then(|args| parse_options(&args).ok());
         setup.first_seed = options_text.lines().last().and_then(|s| s.parse().ok());
-        setup.legacy = results.read_json(LEGACY_RESULTS_FILE)?;
+        setup.legacy = results.read_json(LEGACY_RESULTS_FILE, "Restore it, or delete it")?;
 
         if let Some((options, first_seed)) = stored_options.zip(setup.first_seed)
             && rubric.is_none()

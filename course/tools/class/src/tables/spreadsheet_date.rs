@@ -3,21 +3,6 @@
 use jiff::civil::{Date, Time};
 use jiff::fmt::strtime;
 
-const MONTH_NAMES: [&str; 12] = [
-    "january",
-    "february",
-    "march",
-    "april",
-    "may",
-    "june",
-    "july",
-    "august",
-    "september",
-    "october",
-    "november",
-    "december",
-];
-
 const WEEKDAY_PREFIXES: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 
 /// The orders in which locales write dates: month first, day first and year first. Each entry gives
@@ -65,11 +50,8 @@ fn list_possible_dates(text: &str) -> Vec<Date> {
             4 => year.parse().ok()?,
             _ => return None,
         };
-        let is_named = |name: &&str| month.len() >= 3 && name.starts_with(month);
-        let month = match MONTH_NAMES.iter().position(is_named) {
-            Some(index) => index as i8 + 1,
-            None => month.parse().ok()?,
-        };
+        let by_name = || strtime::parse("%b", month.get(..3)?).ok()?.month();
+        let month = month.parse().ok().or_else(by_name)?;
         Date::new(year, month, day.parse().ok()?).ok()
     };
     let orders = DATE_FIELD_ORDERS.map(|order| order.map(|index| fields[index]));

@@ -51,6 +51,15 @@ pub fn to_csv(table: &Table) -> Result<Vec<u8>> {
     writer.into_inner().context("cannot write the table")
 }
 
+/// Encodes `rows` as CSV without a byte-order mark.
+pub fn rows_to_csv(rows: Vec<Row>, separator: u8) -> Result<Vec<u8>> {
+    to_csv(&Table {
+        rows,
+        separator,
+        ..Table::default()
+    })
+}
+
 /// Formats rows of equal length as indented, aligned text that is safe to print in a terminal.
 pub fn to_aligned_text(rows: &[Row]) -> String {
     let column_count = rows.first().map_or(0, Vec::len);
