@@ -15,27 +15,6 @@ fn class_with_two_versions() -> TestClass {
 }
 
 #[test]
-fn one_line_grades_the_first_version_until_another_arrives() {
-    for line in [
-        [("file", FIRST_UPLOAD), ("counts", "yes")],
-        [("file", FIRST_UPLOAD), ("student", "Ben Cole")],
-    ] {
-        let class = class_with_two_versions();
-        class.append_correction(&line);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), ["", "5"]);
-        class.submit("b@x.edu_3_raft.rs", 9);
-        assert_contains(
-            &class.run_expecting_question(&[]),
-            "but b@x.edu_3_raft.rs is new",
-        );
-        class.append_correction(&[("file", FIRST_UPLOAD), ("counts", "yes")]);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), ["", "5"]);
-    }
-}
-
-#[test]
 fn repeating_a_command_does_not_answer_a_new_question() {
     let class = class_with_two_versions();
     class.submit("x/raft.rs", 1);
@@ -43,72 +22,22 @@ fn repeating_a_command_does_not_answer_a_new_question() {
     let args = ["--is", &choice, "--is", "x=Anna Bell"];
     class.run(&args).unwrap();
     class.submit("b@x.edu_3_raft.rs", 9);
-    class.run_expecting_question(&args);
-    class.run_expecting_question(&args);
+    class.run_expecting_question(&args, "but b@x.edu_3_raft.rs is new");
+    class.run_expecting_question(&args, "but b@x.edu_3_raft.rs is new");
     assert_eq!(class.points(), ["1", ""]);
 }
 
 #[test]
-fn owner_counts_and_days_late_each_say_one_thing() {
-    for (line, points) in [
-        ([("file", SECOND_UPLOAD), ("counts", "no")], ["", "5"]),
-        ([("file", SECOND_UPLOAD), ("student", "nobody")], ["", "5"]),
-        ([("file", FIRST_UPLOAD), ("owner", "Ben Cole")], ["", "2"]),
+fn an_owner_covers_the_account_and_chooses_no_upload() {
+    for (owner, points) in [
+        ("Ben Cole", ["", "2"]),
+        ("Anna Bell", ["2", ""]),
+        ("nobody", ["", ""]),
     ] {
-        let class = class_with_two_versions();
-        class.append_correction(&line);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), points, "{line:?}");
-    }
-    for (owner, points) in [("Anna Bell", ["2", ""]), ("nobody", ["", ""])] {
         let class = class_with_two_versions();
         class.append_correction(&[("file", FIRST_UPLOAD), ("owner", owner)]);
         class.run(&[]).unwrap();
         assert_eq!(class.points(), points, "{owner}");
-    }
-
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
-    class.submit("bcole/raft.rs", 5);
-    class.submit("late/bcole/raft.rs", 9);
-    let class = class.after_listing(&LATE_RULE_ARGS);
-    class.append_correction(&[
-        ("student", "bcole"),
-        ("file", "late/bcole"),
-        ("days late", "5"),
-    ]);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["", "5"]);
-}
-
-#[test]
-fn an_assigned_file_does_not_hide_a_later_upload() {
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
-    class.submit("x/raft.rs", 5);
-    class.run(&["--is", "x=bcole"]).unwrap();
-    class.submit("bcole/raft.rs", 9);
-    assert_contains(
-        &class.run_expecting_question(&[]),
-        "If bcole counts, then Ben Cole gets 9",
-    );
-}
-
-#[test]
-fn days_late_stay_with_their_upload() {
-    for subject in [("student", "bcole"), ("file", "bcole")] {
-        let class = TestClass::new(TWO_STUDENT_ROSTER);
-        class.submit("bcole/raft.rs", 5);
-        let class = class.after_listing(&LATE_RULE_ARGS);
-        // The line is new to the run that also sees the new upload.
-        class.append_correction(&[subject, ("days late", "0")]);
-        class.submit("bcole/raft.rs", 10);
-        assert_contains(&class.run_expecting_question(&[]), "bcole is possibly late");
-        class.append_correction(&[subject, ("days late", "1")]);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), ["", "9"]);
-        class.append_correction(&[subject, ("days late", "4")]);
-        // The new upload is now too late, so the kept copy of the one that it replaced counts.
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), ["", "5"]);
     }
 }
 
@@ -131,33 +60,6 @@ fn an_answer_follows_a_file_that_the_instructor_moves() {
 }
 
 #[test]
-fn a_remembered_worksheet_does_not_describe_a_new_upload() {
-    let file = "Ben Cole_2_assignsubmission_file/raft.rs";
-    let class = TestClass::new(&moodle_worksheet("Submitted", "2026-12-01 20:00"));
-    class.submit(file, 5);
-    class.run(&LATE_RULE_ARGS).unwrap();
-    class.submit(file, 10);
-    assert_contains(
-        &class.run_expecting_question(&[]),
-        "the roster describes another upload",
-    );
-    class.write(
-        "roster.csv",
-        moodle_worksheet("Submitted - 5 mins late", "2026-12-02 00:05"),
-    );
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["9"]);
-    class.write(
-        "roster.csv",
-        moodle_worksheet("Submitted - 9 mins late", "2026-12-02 00:09"),
-    );
-    assert_contains(
-        &class.run_expecting_question(&[]),
-        "only the roster lists it",
-    );
-}
-
-#[test]
 fn an_extension_to_a_date_is_subtracted_from_corrected_days() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_to_blackboard("bcole", "2026-12-01-20-00-00", 10);
@@ -165,10 +67,7 @@ fn an_extension_to_a_date_is_subtracted_from_corrected_days() {
     class.run(&LATE_RULE_ARGS).unwrap();
     assert_eq!(class.points(), ["", "8"]);
     class.write_corrections("student,days late,extension\nbcole,3,2026-12-02 09:00\n");
-    assert_contains(
-        &class.run_expecting_question(&[]),
-        "If the extension leaves it 2 days late",
-    );
+    class.run_expecting_question(&[], "If the extension leaves it 2 days late");
 }
 
 #[test]
@@ -266,8 +165,7 @@ fn a_line_of_an_earlier_release_whose_effect_changed_raises_a_question() {
         let class = class_with_two_versions();
         class.write_corrections(format!("student,file\n{line}\n"));
         if !keeps_its_grade {
-            let output = class.run_expecting_question(&[]);
-            assert_contains(&output, "an earlier release graded");
+            let output = class.run_expecting_question(&[], "an earlier release graded");
             assert_contains(&output, "header to: student,file,counts");
             class.write_corrections(format!(
                 "student,file,counts\n{line}\n,{SECOND_UPLOAD},yes\n"

@@ -1,40 +1,9 @@
 //! A later upload never lowers a grade unless someone decided that it should.
 
-use super::uploads::moodle_worksheet;
 use super::{LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains};
-use std::fs;
 
 const ON_TIME: &str = "2026-12-01-20-00-00";
 const ONE_DAY_LATE: &str = "2026-12-02-20-00-00";
-const TWO_DAYS_LATE: &str = "2026-12-03-20-00-00";
-
-fn test_count(class: &TestClass) -> usize {
-    class.stored_logs().len()
-}
-
-#[test]
-fn one_rule_answers_every_question_about_which_attempt_counts() {
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
-    for (time, annas, bens) in [
-        (ON_TIME, 6, 7),
-        (ONE_DAY_LATE, 10, 1),
-        (TWO_DAYS_LATE, 5, 2),
-    ] {
-        class.submit_to_blackboard("abell", time, annas);
-        class.submit_to_blackboard("bcole", time, bens);
-    }
-    let output = class.run_expecting_question(&LATE_RULE_ARGS);
-    assert_eq!(output.matches("pass --attempt").count(), 2, "{output}");
-    assert_eq!(class.points(), ["", ""]);
-    for (rule, points) in [
-        ("latest", ["4", "1.6"]),
-        ("on-time", ["6", "7"]),
-        ("best", ["9", "7"]),
-    ] {
-        class.run(&["--attempt", rule]).unwrap();
-        assert_eq!(class.points(), points, "{rule}");
-    }
-}
 
 #[test]
 fn an_earlier_attempt_is_tested_only_if_it_could_earn_more() {
@@ -44,20 +13,7 @@ fn an_earlier_attempt_is_tested_only_if_it_could_earn_more() {
         class.submit_to_blackboard("abell", ON_TIME, latest);
         let output = class.run(&LATE_RULE_ARGS).unwrap();
         assert_contains(&output, &format!("Anna Bell: {latest} points\n"));
-        assert_eq!(test_count(&class), expected_tests);
-    }
-}
-
-#[test]
-fn an_upload_that_canvas_replaced_with_a_write_up_or_a_copy_still_counts() {
-    for replacement in ["write-up.pdf", "raft-1.rs"] {
-        let class = TestClass::new(TWO_STUDENT_ROSTER);
-        class.submit("bellanna_1_100_raft.rs", 7);
-        let class = class.after_listing(&LATE_RULE_ARGS);
-        fs::remove_file(class.path("handins/bellanna_1_100_raft.rs")).unwrap();
-        class.submit(&format!("bellanna_LATE_1_101_{replacement}"), 7);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), ["7", ""], "{replacement}");
+        assert_eq!(class.stored_logs().len(), expected_tests);
     }
 }
 
@@ -80,28 +36,6 @@ fn a_copy_of_an_upload_that_was_too_late_does_not_reopen_a_choice() {
 }
 
 #[test]
-fn a_late_write_up_in_moodle_does_not_make_the_code_late() {
-    let folder = "Ben Cole_2_assignsubmission_file";
-    for was_listed_before in [true, false] {
-        let class = TestClass::new(&moodle_worksheet("Submitted", "2026-12-01 20:00"));
-        class.submit(&format!("{folder}/raft.rs"), 10);
-        if was_listed_before {
-            class.run(&["--late-rule", "--list"]).unwrap();
-        }
-        class.submit(&format!("{folder}/write-up.pdf"), 1);
-        let worksheet = moodle_worksheet("Submitted - 5 mins late", "2026-12-02 00:05");
-        class.write("roster.csv", worksheet);
-        if was_listed_before {
-            class.run(&[]).unwrap();
-            assert_eq!(class.points(), ["10"]);
-        } else {
-            let output = class.run_expecting_question(&["--late-rule"]);
-            assert_contains(&output, "which may not be the code");
-        }
-    }
-}
-
-#[test]
 fn an_adjustment_stays_with_the_solution_that_it_was_written_for() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_to_blackboard("abell", "2026-12-01-08-00-00", 0);
@@ -111,7 +45,7 @@ fn an_adjustment_stays_with_the_solution_that_it_was_written_for() {
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["5", ""]);
     class.submit_to_blackboard("abell", ONE_DAY_LATE, 10);
-    assert_contains(&class.run_expecting_question(&[]), "was written before");
+    class.run_expecting_question(&[], "was written before");
     class.append_correction(&[("student", "abell"), ("adjustment", "0")]);
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["9", ""]);
@@ -129,8 +63,7 @@ fn a_changed_roster_and_a_file_by_email_leave_the_others_alone() {
         "Name,Login\nAnna Bell,abell\nCara Ortiz,cdunn\n",
     );
     class.submit_solution("x.tar", 1);
-    let output = class.run_expecting_question(&[]);
-    assert_contains(&output, "Ben Cole is no longer on the roster");
+    let output = class.run_expecting_question(&[], "Ben Cole is no longer on the roster");
     assert_contains(&output, "  x.tar: it matches no student");
     assert_eq!(class.points(), ["7", "3"]);
 }

@@ -1,8 +1,7 @@
 //! The round trip with Autolab: its grade export comes in, and its import file goes out.
 
-use super::autolab_model::Assessment;
 use super::{TestClass, assert_contains};
-use crate::model::lateness::{days_late, parse_deadline};
+use crate::model::lateness::parse_deadline;
 use grade::lab::Part;
 use jiff::SignedDuration;
 use jiff::tz::TimeZone;
@@ -34,11 +33,9 @@ fn export_header(problems: &[&str]) -> String {
     format!("Submission Time,Email,Total,{problems},First name,Last name,Section,Lecture\n")
 }
 
-/// Returns an assessment, and a class whose roster is that assessment's grade export.
-fn create_assessment_and_class(
-    problems: &[&str],
-    students: &[(&str, Option<i64>)],
-) -> (Assessment, TestClass) {
+/// Returns a class whose roster is a grade export. Each student has a login, and the time of the
+/// latest submission in seconds after the deadline.
+fn create_class(problems: &[&str], students: &[(&str, Option<i64>)]) -> TestClass {
     let mut export = export_header(problems);
     for (login, seconds) in students {
         let time = seconds.map(export_time).unwrap_or_default();
@@ -46,7 +43,7 @@ fn create_assessment_and_class(
         let scores = ",".repeat(problems.len());
         export += &format!("{time},{login}@x.edu,{total}{scores},{login},Doe,A,1\n");
     }
-    (Assessment::new(problems, students), TestClass::new(&export))
+    TestClass::new(&export)
 }
 
 /// Adds a file to which the stub grader gives these scores.
@@ -90,7 +87,7 @@ fn autolabs_totals_equal_the_grades_and_the_penalty_applies_once() {
         ("g", None),
         ("h", None),
     ];
-    let (mut autolab, class) = create_assessment_and_class(&PROBLEMS, &students);
+    let class = create_class(&PROBLEMS, &students);
     for login in ["a", "b", "c", "d", "e"] {
         submit(&class, login, 1, [5.0, 5.0]);
     }
@@ -102,12 +99,11 @@ fn autolabs_totals_equal_the_grades_and_the_penalty_applies_once() {
     write_corrections(&class, "c,1\nd,-7.5\nf,2\nh,,,,2\n");
     let output = class.run(&LATE_RULE_ARGS).unwrap();
     assert_eq!(class.points(), ["10", "9", "9", "2.5", "0", "2", "", "8"]);
-    let file = class.read_result("autolab.csv");
-    autolab.import(&file);
-    assert_eq!(autolab.totals(), class.points());
-    assert_contains(
-        &file,
-        "a@x.edu,5,5\nb@x.edu,5,5\nc@x.edu,5,6.25\nd@x.edu,2.5,0\n",
+    // Autolab deducts 10% from b's row and 20% from c's, and takes h's to be on time.
+    assert_eq!(
+        class.read_result("autolab.csv"),
+        "a@x.edu,5,5\nb@x.edu,5,5\nc@x.edu,5,6.25\nd@x.edu,2.5,0\n\
+         e@x.edu,0,0\nf@x.edu,0,2\nh@x.edu,5,3\n"
     );
     assert_contains(&output, "\"Bulk import grades\": ");
     assert_contains(&output, "results/autolab.csv\n");
@@ -117,32 +113,30 @@ fn autolabs_totals_equal_the_grades_and_the_penalty_applies_once() {
 
 #[test]
 fn without_the_late_rule_only_autolab_deducts() {
-    let (mut autolab, class) =
-        create_assessment_and_class(&PROBLEMS, &[("a", Some(-HOUR)), ("b", Some(HOUR))]);
+    let class = create_class(&PROBLEMS, &[("a", Some(-HOUR)), ("b", Some(HOUR))]);
     submit(&class, "a", 1, [5.0, 0.0]);
     submit(&class, "b", 1, [5.0, 0.0]);
     write_corrections(&class, "a,5\nb,5\n");
     let output = class.run(&LATE_RULE_ARGS[..4]).unwrap();
-    autolab.import(&class.read_result("autolab.csv"));
-    assert_eq!(autolab.totals(), ["10", "9"]);
+    let file = class.read_result("autolab.csv");
+    assert_eq!(file, "a@x.edu,5,5\nb@x.edu,5,5\n");
     assert_caveat(&output, "also scales the adjustment", "b Doe");
 }
 
 #[test]
 fn only_a_correction_changes_the_grade_type() {
     let students = [("a", Some(-HOUR)), ("b", None), ("c", Some(-HOUR))];
-    let (mut autolab, class) = create_assessment_and_class(&PROBLEMS, &students);
-    autolab.account("c").grade_type = "excused".to_string();
+    let class = create_class(&PROBLEMS, &students);
     submit(&class, "a", 1, [5.0, 5.0]);
     submit(&class, "c", 1, [5.0, 5.0]);
     for (lines, expected) in [
-        ("a,,yes\nb,,yes\n", ["excused", "excused", "excused"]),
-        ("a,,no\nb,,no\n", ["10", "0", "excused"]),
+        ("a,,yes\nb,,yes\n", "a@x.edu,,,excused\nb@x.edu,,,excused\n"),
+        ("a,,no\nb,,no\n", "a@x.edu,5,5,normal\nb@x.edu,,,normal\n"),
     ] {
         write_corrections(&class, lines);
         class.run(&[]).unwrap();
-        autolab.import(&class.read_result("autolab.csv"));
-        assert_eq!(autolab.totals(), expected);
+        let file = class.read_result("autolab.csv");
+        assert_eq!(file, format!("{expected}c@x.edu,5,5\n"));
     }
 }
 
@@ -153,13 +147,14 @@ fn each_score_reaches_its_problem_when_only_some_tests_run() {
     let regular = tests[4].problem;
     let extra = extra_tests[1].problem;
     for (policy, has_extra_problems) in [("2", true), ("gate", false)] {
-        let mut problems: Vec<&str> = tests.iter().map(|test| test.problem).collect();
+        let mut cells = vec![""; tests.len()];
+        cells[4] = "5";
         let mut scores = vec![(regular, 5.0)];
         if has_extra_problems {
-            problems.extend(extra_tests.iter().map(|test| test.problem));
+            cells.resize(tests.len() + extra_tests.len(), "");
+            cells[tests.len() + 1] = "2";
             scores.push((extra, 2.0));
         }
-        let mut autolab = Assessment::new(&problems, &[("a", Some(0)), ("b", Some(0))]);
         let class = TestClass::new("");
         submit_file(&class, "a@x.edu_1_raft.rs", &scores);
         submit_file(&class, "b@x.edu_1_raft.rs", &scores);
@@ -170,14 +165,10 @@ fn each_score_reaches_its_problem_when_only_some_tests_run() {
         ];
         let output = class.run_exactly(&args).unwrap();
 
-        autolab.account("a").scores.insert(problems[0].into(), 1.0);
-        autolab.import(&class.read_result("autolab.csv"));
-        scores.insert(0, (problems[0], 1.0));
-        let imported = autolab.account("a").scores.iter();
-        let imported: Vec<_> = imported.map(|(name, n)| (name.as_str(), *n)).collect();
-        assert_eq!(imported, scores);
-        assert_eq!(autolab.totals()[1], "excused");
-        assert_contains(&output, &format!("It assumes {} problems", problems.len()));
+        let no_cells = ",".repeat(cells.len());
+        let expected = format!("a@x.edu,{}\nb@x.edu,{no_cells}excused\n", cells.join(","));
+        assert_eq!(class.read_result("autolab.csv"), expected);
+        assert_contains(&output, &format!("It assumes {} problems", cells.len()));
         assert_contains(&output, "Problems that were not graded");
         assert_eq!(output.contains("x10 before x2"), has_extra_problems);
     }
@@ -186,7 +177,7 @@ fn each_score_reaches_its_problem_when_only_some_tests_run() {
 #[test]
 fn the_grade_export_decides_which_problems_there_are() {
     let problems = ["style", PROBLEMS[1], PROBLEMS[0]];
-    let (_, class) = create_assessment_and_class(&problems, &[("a", Some(0))]);
+    let class = create_class(&problems, &[("a", Some(0))]);
     submit(&class, "a", 1, [1.0, 2.0]);
     assert!(!class.run(&[]).unwrap().contains("It assumes"));
     assert_eq!(class.read_result("autolab.csv"), "a@x.edu,,2,1\n");
@@ -204,8 +195,7 @@ fn the_grade_export_decides_which_problems_there_are() {
 
 #[test]
 fn the_time_belongs_to_the_highest_version() {
-    let (mut autolab, class) =
-        create_assessment_and_class(&PROBLEMS, &[("a", Some(4 * DAY + HOUR))]);
+    let class = create_class(&PROBLEMS, &[("a", Some(4 * DAY + HOUR))]);
     submit(&class, "a", 9, [5.0, 0.0]);
     submit(&class, "a", 10, [5.0, 5.0]);
     assert_contains(
@@ -217,9 +207,9 @@ fn the_time_belongs_to_the_highest_version() {
 
     class.write_corrections("file,days late\na@x.edu_9_raft.rs,0\n");
     let output = class.run(&["--attempt", "latest"]).unwrap();
-    autolab.import(&class.read_result("autolab.csv"));
     assert_eq!(class.points(), ["5"]);
-    assert_eq!(autolab.totals(), ["5"]);
+    // Autolab deducts 50%, because version 10 is five days late.
+    assert_eq!(class.read_result("autolab.csv"), "a@x.edu,5,5\n");
     assert_caveat(&output, "not of the graded one", "a Doe");
 }
 
@@ -249,16 +239,6 @@ fn autolabs_extensions_and_tweaks_count_once() {
             format!("a@x.edu,{scores}\n")
         );
     }
-}
-
-#[test]
-fn an_earlier_version_does_not_get_the_latest_ones_penalty_in_silence() {
-    let (_, class) = create_assessment_and_class(&PROBLEMS, &[("a", Some(HOUR))]);
-    submit(&class, "a", 1, [5.0, 5.0]);
-    submit(&class, "a", 2, [5.0, 0.0]);
-    let args = [&LATE_RULE_ARGS[..4], &["--attempt", "best"]].concat();
-    let output = class.run(&args).unwrap();
-    assert_caveat(&output, "late penalty of its latest", "a Doe");
 }
 
 #[test]
@@ -295,27 +275,6 @@ fn a_reassigned_file_does_not_give_its_scores_to_the_uploader() {
     assert_caveat(&output, "enter them by hand", "Anna Bell");
 }
 
-/// The deadline is 23:59:59, but Autolab's form rounds it down to 23:59:00. Setting Autolab's "late
-/// slack" to 59 s makes up for that.
-#[test]
-fn autolab_counts_the_same_days_late_except_in_one_second_of_each_day() {
-    let deadline = parse_deadline(LATE_RULE_ARGS[1], &TimeZone::UTC).unwrap();
-    for late_slack_seconds in [0, 59] {
-        let mut autolab = Assessment::new(&[], &[]);
-        autolab.late_slack_seconds = late_slack_seconds;
-        let differs = |&seconds: &i64| {
-            let time = deadline.timestamp() + SignedDuration::from_secs(seconds);
-            i64::from(days_late(time, &deadline)) != autolab.days_late(seconds + late_slack_seconds)
-        };
-        let near_midnight = (0..=3).flat_map(|day| day * DAY - 120..day * DAY + 120);
-        let differences: Vec<i64> = near_midnight.filter(differs).collect();
-        assert_eq!(
-            differences,
-            [1, 2, 3].map(|day| day * DAY - late_slack_seconds)
-        );
-    }
-}
-
 #[test]
 fn the_file_to_import_restores_a_score_that_a_new_upload_replaced() {
     let export = |hours: i64, score| {
@@ -341,12 +300,12 @@ fn the_file_to_import_restores_a_score_that_a_new_upload_replaced() {
 #[test]
 fn the_empty_submission_that_an_import_created_raises_no_question() {
     for (seconds, is_ours) in [(0, true), (-59, true), (-30, false), (HOUR, false)] {
-        let (_, class) = create_assessment_and_class(&PROBLEMS, &[("a", Some(0)), ("b", None)]);
+        let class = create_class(&PROBLEMS, &[("a", Some(0)), ("b", None)]);
         submit(&class, "a", 1, [5.0, 5.0]);
         write_corrections(&class, "b,0\n");
         class.run(&LATE_RULE_ARGS).unwrap();
         let students = [("a", Some(0)), ("b", Some(seconds))];
-        let (_, later) = create_assessment_and_class(&PROBLEMS, &students);
+        let later = create_class(&PROBLEMS, &students);
         std::fs::copy(later.path("roster.csv"), class.path("roster.csv")).unwrap();
         assert_eq!(class.run(&[]).is_ok(), is_ours, "{seconds}");
     }

@@ -17,8 +17,10 @@ fn a_later_assignment_replaces_an_earlier_one() {
     class.submit("abell/raft.rs", 5);
     class.submit("x/raft.rs", 1);
     assert_contains(&class.run(&[]).unwrap_err(), "Corrections needed");
-    let output = class.run_expecting_question(&["--is", "x=Anna Bell"]);
-    assert_contains(&output, "If abell counts, then Anna Bell gets 5");
+    class.run_expecting_question(
+        &["--is", "x=Anna Bell"],
+        "If abell counts, then Anna Bell gets 5",
+    );
     class.confirm("abell", "1");
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["1", ""]);

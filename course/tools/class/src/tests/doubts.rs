@@ -55,14 +55,12 @@ fn an_entered_grade_is_a_question_only_once_a_correction_or_an_upload_contradict
     class.submit("Anna Bell/raft.rs", 1);
     class.run(&["--full-marks", "100"]).unwrap();
     class.append_correction(&[("student", "Anna Bell"), ("adjustment", "2")]);
-    let output = class.run_expecting_question(&[]);
-    for grade in ["gets 30:", "gets 60:"] {
-        assert_contains(&output, grade);
-    }
+    let output = class.run_expecting_question(&[], "gets 30:");
+    assert_contains(&output, "gets 60:");
     class.answer(&output, "gets 40");
     class.run(&[]).unwrap();
     class.submit("Anna Bell/raft.rs", 7);
-    assert_contains(&class.run_expecting_question(&[]), "gets 90:");
+    class.run_expecting_question(&[], "gets 90:");
 }
 
 #[test]
@@ -125,8 +123,7 @@ fn an_extension_that_would_lower_a_grade_is_a_question() {
     class.run(&args).unwrap();
     class.append_correction(&[("student", "abell"), ("extension", "1")]);
     class.append_correction(&[("student", "abell"), ("adjustment", "-1")]);
-    let output = class.run_expecting_question(&["--late-percent", "20"]);
-    assert_contains(&output, "an earlier run gave 9");
+    class.run_expecting_question(&["--late-percent", "20"], "an earlier run gave 9");
 }
 
 #[test]
@@ -183,7 +180,7 @@ fn a_partners_later_upload_is_a_question() {
     class.run(&[]).unwrap();
     class.submit_to_blackboard("bcole", ON_TIME, 10);
     let doubt = "Anna Bell: partner Ben Cole earns more";
-    assert_contains(&class.run_expecting_question(&[]), doubt);
+    class.run_expecting_question(&[], doubt);
 }
 
 #[test]
@@ -196,10 +193,7 @@ fn an_unexplained_drop_stays_a_question_even_if_the_students_name_changes() {
         class.write("points", "5");
         class.write("roster.csv", format!("Name,Login\n{students}\n"));
         for args in [&["--again", "abell"][..], &[]] {
-            assert_contains(
-                &class.run_expecting_question(args),
-                "an earlier run gave 10",
-            );
+            class.run_expecting_question(args, "an earlier run gave 10");
         }
     }
 }
@@ -278,7 +272,7 @@ fn a_grade_that_was_entered_for_work_of_unknown_lateness_stays_in_every_run() {
         }
         assert_contains(&class.read_result("Anna Bell.txt"), "at least 1 day late");
         class.submit("bellanna_LATE_1_101_raft-1.rs", 9);
-        class.run_expecting_question(&["--attempt", "latest"]);
+        class.run_expecting_question(&["--attempt", "latest"], "raft-1.rs");
     }
 }
 

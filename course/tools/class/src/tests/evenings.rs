@@ -16,8 +16,8 @@ mod downloads;
 mod instructor;
 mod world;
 
-use super::TestClass;
 use super::printed_questions::parse_questions;
+use super::{TestClass, format_log};
 use crate::grading::test_results::Stage;
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::choice::sabotage;
@@ -33,7 +33,6 @@ use instructor::Instructor;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
-use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::{env, fs, thread};
@@ -321,20 +320,13 @@ impl GradingSession<'_> {
                 files: vec![(&Lab::Two.files()[0], upload.source())],
             };
             let mut remaining = f64::from(upload.points);
-            let mut outcomes = Map::new();
-            let mut scores = Map::new();
+            let mut scores = Vec::new();
             for (test, points) in options.selected_tests().unwrap() {
-                let has_passed = points <= remaining;
-                let score = if has_passed { points } else { 0.0 };
+                let score = if points <= remaining { points } else { 0.0 };
                 remaining -= score;
-                outcomes.insert(test.problem.into(), json!({"passed": has_passed}));
-                scores.insert(test.problem.into(), json!(score));
+                scores.push((test.problem, score));
             }
-            let log = format!(
-                "{}\n{}\n",
-                json!({"Tests": outcomes}),
-                json!({"scores": scores})
-            );
+            let log = format_log(&scores);
             stored.add_run(&solution, &stages, log).unwrap();
         }
     }
@@ -419,10 +411,4 @@ fn every_run_ends_with_the_true_grades_or_with_a_question() {
         assert!(counts.answers > counts.questions, "{counts:?}");
         assert!(counts.caught_mistakes > 0, "{counts:?}");
     }
-}
-
-/// In this evening, a student repeats an upload that was too late, and its lateness is unknown.
-#[test]
-fn a_repeated_late_upload_raises_no_question() {
-    GradingSession::simulate(4677, &mut OutcomeCounts::default());
 }

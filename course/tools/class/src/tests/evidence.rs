@@ -66,7 +66,7 @@ fn work_on_a_branch_that_was_not_merged_is_a_question() {
         let args = [&LATE_RULE_ARGS[..], &["--attempt", rule]].concat();
         let file = format!("lab-submissions/lab-red-team@{}", &hashes[1][..8]);
         let doubt = format!("If {file} (on time) counts, then Anna gets 10; Ben gets 10");
-        assert_contains(&class.run_expecting_question(&args), &doubt);
+        class.run_expecting_question(&args, &doubt);
         class.append_correction(&[("file", &file), ("counts", "yes")]);
         class.run(&[]).unwrap();
         assert_eq!(class.points(), ["10", "10"]);
@@ -122,10 +122,7 @@ fn newer_code_that_the_grader_cannot_use_gets_a_note() {
         }
     }
     let class = TestClass::with_files(TWO_STUDENT_ROSTER, &["abell/raft.rs", "final.7z"]);
-    assert_contains(
-        &class.run_expecting_question(&[]),
-        "final.7z: it matches no",
-    );
+    class.run_expecting_question(&[], "final.7z: it matches no");
 }
 
 #[test]
@@ -133,10 +130,7 @@ fn a_student_without_an_upload_is_a_question_if_the_group_has_one() {
     let roster = "Name,Group\nanna,Red\nben,Red\ncara,Red\n";
     let class = TestClass::new(roster);
     class.submit("anna/raft.rs", 5);
-    assert_contains(
-        &class.run_expecting_question(&[]),
-        "partner anna earns more",
-    );
+    class.run_expecting_question(&[], "partner anna earns more");
 }
 
 #[test]
@@ -146,7 +140,7 @@ fn moodles_status_says_nothing_about_an_emailed_file() {
     class.submit_solution("Ben Cole_2_assignsubmission_file/a.tar", 10);
     class.submit_solution("emailed.tar", 10);
     let args = ["--late-rule", "--is", "emailed.tar=Ben Cole"];
-    assert_contains(&class.run_expecting_question(&args), "possibly late");
+    class.run_expecting_question(&args, "possibly late");
 }
 
 #[test]
@@ -181,8 +175,7 @@ fn a_late_folder_can_be_inside_a_students_folder() {
     class.submit_solution("abell/lab2-handin.tar", 5);
     class.submit_solution("abell/late/lab2-handin.tar", 10);
     fs::create_dir(class.path("handins/late")).unwrap();
-    let output = class.run_expecting_question(&["--late-rule"]);
-    assert_contains(&output, "in the late folder");
+    class.run_expecting_question(&["--late-rule"], "in the late folder");
 }
 
 #[test]
@@ -228,10 +221,7 @@ fn a_canvas_file_with_the_name_of_an_unknown_group_is_a_question() {
     ] {
         class.submit(file, 5);
     }
-    assert_contains(
-        &class.run_expecting_question(&[]),
-        "pair7_1_100_raft.rs may be by",
-    );
+    class.run_expecting_question(&[], "pair7_1_100_raft.rs may be by");
 }
 
 #[test]
@@ -240,10 +230,7 @@ fn uploads_to_ilias_with_different_names_have_no_order() {
     for (name, points) in [("a.tar", 3), ("a (2).tar", 5), ("final.tar", 10)] {
         class.submit_solution(&format!("Bell_Anna_abell_123/{name}"), points);
     }
-    assert_contains(
-        &class.run_expecting_question(&["--attempt", "latest"]),
-        "may be newer",
-    );
+    class.run_expecting_question(&["--attempt", "latest"], "may be newer");
 }
 
 #[test]

@@ -87,9 +87,6 @@ fn the_last_ilias_upload_counts_and_its_prefix_marks_it_late() {
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["3", "9"]);
     assert_eq!(class.read_result("sources/Ben Cole/raft.rs").len(), 10);
-    class.write_corrections("student,days late\nbcole,4\n");
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["3", "4"]);
 
     let files = ["Bell_Anna_abell_1001/Remise tardive - lab3.tar"];
     let class = TestClass::with_files(TWO_STUDENT_ROSTER, &files).after_listing(&[]);

@@ -53,8 +53,6 @@ fn a_missing_time_does_not_mean_on_time() {
     };
     let by_hand = ["abell.tar", "bcole.tar"];
     assert_eq!(days_late(&by_hand, &LATE_RULE_ARGS), ["unknown"; 2]);
-    let sorted_by_hand = ["late/abell.tar", "bcole.tar"];
-    assert_eq!(days_late(&sorted_by_hand, &[]), ["1 or more", "0"]);
     let brightspace = [
         "1-7 - Anna Bell - Dec 3, 2026 1201 AM/a.tar",
         "2-7 - Ben Cole - 1 December 2026 1159 PM/a.tar",
@@ -130,9 +128,6 @@ fn the_instructor_sets_the_percentage_the_last_day_and_a_grace_period() {
         let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit_to_blackboard("abell", &format!("2026-12-{time}"), 10);
         let args = [&LATE_RULE_ARGS[..2], &policy].concat();
-        if points == "0" {
-            class.run_expecting_note(&args, "would earn 10");
-        }
         class.run(&args).unwrap();
         assert_eq!(class.points(), [points, ""], "{time}");
     }

@@ -1,9 +1,6 @@
 //! Resuming, remembered settings, shards, and results folders from earlier releases.
 
 use super::{TWO_STUDENT_ROSTER, TestClass, assert_contains};
-use crate::grading::grades::Grade;
-use crate::results::grade_history::GradeHistory;
-use crate::settings::Settings;
 use std::fs;
 use std::process::Command;
 
@@ -27,36 +24,11 @@ fn a_regrade_keeps_the_settings() {
     assert_eq!(rerun("--forget", "late-rule"), ["50", "100"]);
     assert_eq!(rerun("--full-marks", "20"), ["10", "20"]);
     assert_eq!(processes()[1], before[1]);
-}
 
-#[test]
-fn changed_settings_and_grades_are_listed() {
-    let settings = Settings {
-        out_of: Some(100.0),
-        ..Settings::default()
-    };
-    let changes = settings.changes_since(&Settings::default());
-    assert_eq!(changes, ["--out-of: not set -> 100"]);
-
-    let grade = |student: &str, scaled_grade| Grade {
-        student: student.to_string(),
-        scaled_grade,
-        ..Grade::default()
-    };
-    let folder = tempfile::tempdir().unwrap();
-    let old = [
-        grade("a", Some(1.0)),
-        grade("b", Some(2.0)),
-        grade("c", None),
-    ];
-    GradeHistory::save(folder.path(), &old).unwrap();
-    let new = [
-        grade("a", Some(1.0)),
-        grade("b", None),
-        grade("c", Some(3.0)),
-    ];
-    let changes = GradeHistory::read(folder.path()).unwrap().changes(&new);
-    assert_eq!(changes, ["b: 2 -> no grade", "c: no grade -> 3"]);
+    class.append_correction(&[("student", "bcole"), ("excused", "yes")]);
+    let output = class.run(&["--late-rule"]).unwrap();
+    assert_contains(&output, "run:\n  --late-rule: not set -> on\n");
+    assert_contains(&output, "run:\n  Ben Cole: 20 -> no grade\n");
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! A test's outcome is a stored fact, and points are arithmetic on top of it.
 
-use super::{TestClass, assert_contains};
+use super::{TestClass, assert_contains, format_log};
 use grade::lab::Part;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use std::fs;
 
 const HIDDEN_PROBLEM: &str = "hidden secret";
@@ -10,21 +10,10 @@ const HIDDEN_PROBLEM: &str = "hidden secret";
 /// Makes the stub grader report these outcomes for `student`, with 5 points for a pass. In a run of
 /// the hidden test, it prints a secret and fails that test.
 fn submit_outcomes(class: &TestClass, student: &str, outcomes: &[(&str, bool)]) {
-    let to_log = |outcomes: &[(&str, bool)]| {
-        let mut tests = Map::new();
-        let mut scores = Map::new();
-        for &(name, has_passed) in outcomes {
-            tests.insert(name.into(), json!({"passed": has_passed}));
-            scores.insert(name.into(), json!(5 * u8::from(has_passed)));
-        }
-        format!(
-            "{}\n{}\n",
-            json!({"Tests": tests}),
-            json!({"scores": scores})
-        )
-    };
-    class.write(&format!("{student}.log"), to_log(outcomes));
-    let hidden_log = "the secret\n".to_string() + &to_log(&[(HIDDEN_PROBLEM, false)]);
+    let to_score = |&(name, has_passed)| (name, if has_passed { 5.0 } else { 0.0 });
+    let scores = Vec::from_iter(outcomes.iter().map(to_score));
+    class.write(&format!("{student}.log"), format_log(&scores));
+    let hidden_log = "the secret\n".to_string() + &format_log(&[(HIDDEN_PROBLEM, 0.0)]);
     class.write("hidden.log", hidden_log);
     let script = format!(
         "case \"$*\" in *--hidden-feedback=full*) log=hidden ;; *) log={student} ;; esac; \

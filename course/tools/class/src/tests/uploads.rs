@@ -81,10 +81,7 @@ fn a_clone_whose_history_does_not_settle_the_lateness_raises_a_question() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     create_git_history(&class.path("handins/abell"), &commits[..1]);
     class.submit("abell/raft/src/raft.rs", 9);
-    assert_contains(
-        &class.run_expecting_question(&LATE_RULE_ARGS),
-        "the changes were not committed",
-    );
+    class.run_expecting_question(&LATE_RULE_ARGS, "the changes were not committed");
 
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     let notes = ("Anna", ON_TIME_UNIX_SECONDS + DAY, "README.md", "");
@@ -95,10 +92,7 @@ fn a_clone_whose_history_does_not_settle_the_lateness_raises_a_question() {
         "",
         &format!("clone -q --depth 1 file://{origin} handins/abell"),
     );
-    assert_contains(
-        &class.run_expecting_question(&LATE_RULE_ARGS),
-        "the clone is shallow",
-    );
+    class.run_expecting_question(&LATE_RULE_ARGS, "the clone is shallow");
 }
 
 #[test]
@@ -120,10 +114,7 @@ fn commits_on_two_branches_have_no_order() {
     );
     class.submit("abell/raft/src/raft.rs", 9);
     git(&class, clone, "commit -q -a -m Merge");
-    assert_contains(
-        &class.run_expecting_question(&LATE_RULE_ARGS),
-        "may be newer",
-    );
+    class.run_expecting_question(&LATE_RULE_ARGS, "may be newer");
     class.run_expecting_note(
         &["--late-days", "9", "--attempt", "latest"],
         "is a late merge",
@@ -169,7 +160,7 @@ fn two_versions_in_one_folder_are_two_rows() {
         let files = names.map(|name| format!("{MOODLE_FOLDER}/{name}"));
         class.submit_solution(&files[0], 3);
         class.submit_solution(&files[1], 7);
-        assert_contains(&class.run_expecting_question(&[]), "may be newer");
+        class.run_expecting_question(&[], "may be newer");
         assert_eq!(class.undecided_count(), 2);
         class.append_correction(&[("file", &files[1]), ("counts", "yes")]);
         class.run(&LATE_RULE_ARGS).unwrap();
@@ -201,10 +192,7 @@ fn a_draft_counts_only_if_the_instructor_says_so() {
             "2026-12-01 20:00",
         ));
         class.submit(&format!("{MOODLE_FOLDER}/raft.rs"), 7);
-        assert_contains(
-            &class.run_expecting_question(&LATE_RULE_ARGS),
-            "is not submitted",
-        );
+        class.run_expecting_question(&LATE_RULE_ARGS, "is not submitted");
         class.append_correction(&[("file", MOODLE_FOLDER), ("counts", counts)]);
         class.run(&[]).unwrap();
         assert_eq!(class.points(), [points]);
@@ -248,7 +236,7 @@ fn an_upload_that_is_mentioned_but_missing_raises_a_question() {
         let class = TestClass::new(roster);
         class.submit(&format!("{other_file}/raft.rs"), 1);
         class.write(&format!("handins/{metadata}"), text);
-        let output = class.run_expecting_question(&[]);
+        let output = class.run_expecting_question(&[], "download it instead");
         let mut lines = output.lines();
         let question = lines.rfind(|line| line.starts_with("  Ben Cole: "));
         assert_contains(question.unwrap(), "may count, but it is missing");
@@ -262,10 +250,7 @@ fn the_worksheets_time_is_found_in_any_column() {
                   Participant 2,2026-12-01 20:00,Ben Cole,Submitted,,10\n";
     let class = TestClass::new(roster);
     class.submit(&format!("{MOODLE_FOLDER}/raft.rs"), 7);
-    assert_contains(
-        &class.run_expecting_question(&[]),
-        "Anna Bell's upload of 2026-12-01 20:00 may count",
-    );
+    class.run_expecting_question(&[], "Anna Bell's upload of 2026-12-01 20:00 may count");
 }
 
 #[test]
@@ -331,7 +316,7 @@ fn a_rebased_commit_is_late_only_if_the_instructor_says_so() {
     git(&class, "handins/abell", "rebase -q --force-rebase HEAD~1");
     let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
     let question = "it was committed on time, and rebased or amended 9 days late";
-    assert_contains(&class.run_expecting_question(&args), question);
+    class.run_expecting_question(&args, question);
     class.append_correction(&[("student", "abell"), ("days late", "0")]);
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["5", ""]);
