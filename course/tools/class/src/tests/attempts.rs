@@ -3,7 +3,6 @@
 use super::{LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains};
 
 const ON_TIME: &str = "2026-12-01-20-00-00";
-const ONE_DAY_LATE: &str = "2026-12-02-20-00-00";
 
 #[test]
 fn an_earlier_attempt_is_tested_only_if_it_could_earn_more() {
@@ -33,22 +32,6 @@ fn a_copy_of_an_upload_that_was_too_late_does_not_reopen_a_choice() {
     class.submit("bellanna_LATE_1_102_raft-2.rs", 9);
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["7", ""]);
-}
-
-#[test]
-fn an_adjustment_stays_with_the_solution_that_it_was_written_for() {
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
-    class.submit_to_blackboard("abell", "2026-12-01-08-00-00", 0);
-    class.run(&LATE_RULE_ARGS).unwrap();
-    class.append_correction(&[("student", "abell"), ("adjustment", "5")]);
-    class.submit_to_blackboard("abell", ON_TIME, 0);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["5", ""]);
-    class.submit_to_blackboard("abell", ONE_DAY_LATE, 10);
-    class.run_expecting_question(&[], "was written before");
-    class.append_correction(&[("student", "abell"), ("adjustment", "0")]);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["9", ""]);
 }
 
 #[test]

@@ -12,9 +12,9 @@
 //!
 //! `EVENINGS=10000` plays more of them, and `FIRST_EVENING=SEED` sets the first seed.
 
-mod downloads;
+pub mod downloads;
 mod instructor;
-mod world;
+pub mod world;
 
 use super::printed_questions::parse_questions;
 use super::{TestClass, format_log};

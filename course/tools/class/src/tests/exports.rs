@@ -47,6 +47,7 @@ fn without_a_roster_students_are_named_after_their_accounts() {
         ("LATE_anon_x7Yz1_4567_raft.rs", "anon_x7Yz1"),
         ("bellanna_123_4567_anon_raft.rs", "bellanna_123"),
         ("Anna Bell_123_assignsubmission_file_a.tar", "Anna Bell_123"),
+        ("Ek_1_assignsubmission_file_/IMG_1201_1015_1.jpg", "Ek_1"),
         ("submission_101/raft.rs", "submission_101"),
         ("Bell_Anna_anna.bell_123456/lab3-handin.tar", "anna.bell"),
         ("Bell_Anna_anna_bell_123456/lab3-handin.tar", "anna_bell"),
@@ -60,6 +61,8 @@ fn without_a_roster_students_are_named_after_their_accounts() {
     }
     let sections = ["1/anna.tar", "1/ben.tar", "2/anna.tar", "2/cy.tar"];
     assert_eq!(students(&sections), ["anna (1)", "anna (2)", "ben", "cy"]);
+    let downloads = ["1/ek_7_100_raft.rs", "2/ek_LATE_7_101_raft.rs"];
+    assert_eq!(students(&downloads), ["ek_7"]);
     let clones = ["lab3-anna-b/.git/HEAD", "lab3-ben/.git/HEAD"];
     assert_eq!(students(&clones), ["anna-b", "ben"]);
 }

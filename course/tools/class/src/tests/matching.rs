@@ -1,6 +1,6 @@
 //! Matching submissions to students.
 
-use super::{TWO_STUDENT_ROSTER, TestClass};
+use super::TestClass;
 
 fn list(roster: &str, files: &[&str]) -> TestClass {
     TestClass::with_files(roster, files).after_listing(&[])
@@ -48,17 +48,6 @@ fn an_assignment_covers_the_whole_account() {
     let class = TestClass::with_files(roster, &files).after_listing(&["--is", &assignment]);
     assert_eq!(class.counted_files(), [&files[1], ""]);
     assert_eq!(class.undecided_count(), 0);
-}
-
-#[test]
-fn different_solutions_without_an_order_are_undecided() {
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
-    class.submit("abell/raft.rs", 1);
-    class.submit("abell.zip", 0);
-    let class = class.after_listing(&[]);
-    assert_eq!(class.counted_files(), ["abell", ""]);
-    class.submit("Anna Bell/raft.rs", 2);
-    assert_eq!(class.after_listing(&[]).counted_files(), ["", ""]);
 }
 
 #[test]

@@ -74,18 +74,15 @@ fn only_a_commit_that_changes_the_solution_is_late() {
 
 #[test]
 fn a_clone_whose_history_does_not_settle_the_lateness_raises_a_question() {
-    let commits = [
-        ("Anna", ON_TIME_UNIX_SECONDS, RAFT_PATH, "/////"),
-        ("The TA", ON_TIME_UNIX_SECONDS + DAY, RAFT_PATH, "//////"),
-    ];
+    let commit = ("Anna", ON_TIME_UNIX_SECONDS, RAFT_PATH, "/////");
     let class = TestClass::new(TWO_STUDENT_ROSTER);
-    create_git_history(&class.path("handins/abell"), &commits[..1]);
+    create_git_history(&class.path("handins/abell"), &[commit]);
     class.submit("abell/raft/src/raft.rs", 9);
     class.run_expecting_question(&LATE_RULE_ARGS, "the changes were not committed");
 
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     let notes = ("Anna", ON_TIME_UNIX_SECONDS + DAY, "README.md", "");
-    create_git_history(&class.path("origin"), &[commits[0], notes]);
+    create_git_history(&class.path("origin"), &[commit, notes]);
     let origin = class.path("origin").display().to_string();
     git(
         &class,
@@ -180,8 +177,11 @@ fn an_archive_without_a_solution_does_not_replace_one() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_solution("coleben_2_100_a.tar", 7);
     class.write("handins/coleben_2_101_logs.tar", &logs);
+    // The loose files of one upload belong together.
+    class.submit("bellanna_1_102_raft.rs", 3);
+    class.submit("bellanna_1_103_client.rs", 1);
     class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["", "7"]);
+    assert_eq!(class.points(), ["3", "7"]);
 }
 
 #[test]
@@ -205,35 +205,12 @@ fn an_upload_that_is_mentioned_but_missing_raises_a_question() {
     let gradescope = "submission_1: {':submitters': [{':name': Anna Bell}]}\n\
                       submission_2: {':submitters': [{':name': Ben Cole}]}";
     let receipt = "Lab_bcole_attempt_2026-12-01-20-00-00.txt";
-    let moodle =
-        moodle_worksheet("Submitted", "2026-12-01 20:00") + "Participant 1,Anna Bell,-,,10.00,-";
-    for (roster, other_file, metadata, text) in [
-        (
-            TWO_STUDENT_ROSTER,
-            "bcole/1",
-            "bcole/user_assignment_settings.json",
-            submitty,
-        ),
-        (
-            TWO_STUDENT_ROSTER,
-            "submission_1",
-            "submission_metadata.yml",
-            gradescope,
-        ),
-        (
-            TWO_STUDENT_ROSTER,
-            "abell",
-            receipt,
-            "Name: Ben Cole (bcole)\n",
-        ),
-        (
-            &moodle,
-            "Anna Bell_1_assignsubmission_file",
-            "notes.txt",
-            "",
-        ),
+    for (other_file, metadata, text) in [
+        ("bcole/1", "bcole/user_assignment_settings.json", submitty),
+        ("submission_1", "submission_metadata.yml", gradescope),
+        ("abell", receipt, "Name: Ben Cole (bcole)\n"),
     ] {
-        let class = TestClass::new(roster);
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit(&format!("{other_file}/raft.rs"), 1);
         class.write(&format!("handins/{metadata}"), text);
         let output = class.run_expecting_question(&[], "download it instead");

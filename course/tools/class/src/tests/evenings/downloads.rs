@@ -147,6 +147,7 @@ impl Downloader {
                 write(format!("{prefix}_{name}"))
             }
             "Brightspace" => {
+                class.write("handins/index.html", "");
                 let time = format_time(upload, "%b %-d, %Y %-I%M %p");
                 write_in(format!("{id}-77 - {first} {last} - {time}"))
             }
@@ -155,6 +156,7 @@ impl Downloader {
                     1 => format!("{last}{first}").to_lowercase(),
                     _ => "team1".to_string(),
                 };
+                let author = author.replace(|c: char| !c.is_alphanumeric(), "");
                 let mark = if is_late { "_LATE" } else { "" };
                 let suffix = if index == 0 {
                     String::new()
@@ -169,7 +171,11 @@ impl Downloader {
             "ILIAS" => {
                 let mark = if is_late { "Late Submission - " } else { "" };
                 let name = if index == 0 { name } else { copy_name(version) };
-                write(format!("{last}_{first}_{login}_{id}/{mark}{name}"))
+                let author = format!("{last}_{first}").replace('ü', "ue");
+                // Each byte of any other non-ASCII letter becomes an underscore.
+                let to_ascii = |byte: u8| if byte.is_ascii() { byte as char } else { '_' };
+                let author: String = author.replace('ë', "e").bytes().map(to_ascii).collect();
+                write(format!("{author}_{login}_{id}/{mark}{name}"))
             }
             "Moodle" => {
                 let is_copy = self.has_all_attempts && index > 0;
@@ -258,12 +264,13 @@ fn describe_for_gradescope(team: &Team, count: usize) -> String {
     let mut entry = format!("submission_{}:\n  {}\n", active.number, created_at(active));
     entry += "  :submitters:\n";
     for person in &team.members {
-        entry += &format!(
-            "  - :name: {}\n    :email: {}\n",
-            person.name(),
-            person.email()
-        );
+        entry += &format!("  - :name: {}\n    :sid: '{}'\n", person.name(), person.id);
+        // Some accounts have no email address.
+        if person.id % 5 != 0 {
+            entry += &format!("    :email: {}\n", person.email());
+        }
     }
+    entry += "  :results:\n    :output: |\n      :email: x@example.edu\n";
     entry += "  :history:\n";
     for upload in &team.uploads[..count - 1] {
         entry += &format!("  - {}\n", created_at(upload));
