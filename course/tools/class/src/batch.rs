@@ -149,7 +149,6 @@ pub fn run(
     let solutions = read_solutions(&ledger, lab);
     check_most_are_for_lab(&ledger, lab)?;
     let regraded = find_students_to_regrade(&arguments.again, &class, &ledger)?;
-    let history = results.read_history();
     // Machines that each grade a shard of the class must agree on the seed.
     let first_seed = configuration.first_seed();
     let first_seed = first_seed.unwrap_or_else(|| derive_first_seed(&solutions));
@@ -168,14 +167,7 @@ pub fn run(
         work_dir: options.work.as_deref(),
         shutdown,
     };
-    run.grade(
-        results,
-        &stored,
-        grader,
-        history.as_ref(),
-        &mut journal,
-        console,
-    )
+    run.grade(results, &stored, grader, &mut journal, console)
 }
 
 impl ClassRun<'_> {
@@ -304,7 +296,6 @@ impl ClassRun<'_> {
         results: &ResultsFolder,
         stored: &StoredTestResults,
         grader: Grader<'_>,
-        history: Option<&GradeHistory>,
         journal: &mut Journal,
         console: &mut Console<'_>,
     ) -> Result<()> {
@@ -388,8 +379,7 @@ impl ClassRun<'_> {
                 journal.imported_without_submission.extend(names);
                 results.save_journal(journal)?;
             }
-            let outcome =
-                print_final_report(self, &output, questions.len(), stored, history, console);
+            let outcome = print_final_report(self, &output, questions.len(), console);
             if self.arguments.share.is_none() {
                 for (record, grade) in ledger.records.iter().zip(&grades) {
                     given.add(record, grade);
@@ -516,8 +506,6 @@ fn print_final_report(
     run: &ClassRun<'_>,
     output: &OutputWriter<'_>,
     question_count: usize,
-    stored: &StoredTestResults,
-    history: Option<&GradeHistory>,
     console: &mut Console<'_>,
 ) -> Result<()> {
     let arguments = run.arguments;
@@ -546,8 +534,8 @@ fn print_final_report(
             }
         }
         lines.extend(output.write_moodle_feedback()?);
-        lines.extend(output.describe_outdated_results(&stored.version));
-        if let Some(history) = history {
+        lines.extend(output.describe_outdated_results());
+        if let Some(history) = GradeHistory::read(results) {
             lines.extend(format_changes("grades", history.changes(&grades)));
         }
     }

@@ -9,7 +9,7 @@ use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::choice::{Choice, ChoiceOptions, UploadChooser};
 use crate::ledger::corrections::{
-    ClassData, Corrections, DaysLateTarget, OwnerAssignment, StudentCorrections, UploadVerdict,
+    ClassData, Corrections, OwnerAssignment, StudentCorrections, UploadVerdict,
     describe_correction_line,
 };
 use crate::ledger::doubt::{Doubt, Reading};
@@ -428,27 +428,14 @@ impl LedgerBuilder<'_> {
     fn list_notices(&self, records: &[StudentRecord]) -> Vec<String> {
         let mut notices = self.corrections.notices.clone();
         let mut add_notice = |line: usize, text: &str| notices.insert((line, text.to_string()));
-        let attempts = || records.iter().flat_map(|record| &record.attempts);
         let lateness_matters =
             self.data.policy.has_late_penalty || self.options.rule == Some(AttemptRule::OnTime);
-        for line in &self.corrections.days_late {
-            let is_applied = |attempt: &Attempt| {
-                attempt
-                    .corrected_days_late
-                    .as_ref()
-                    .is_some_and(|one| one.line == line.days.line)
-            };
-            let is_waiting = matches!(line.subject, DaysLateTarget::Student { student, .. }
-                if records.iter().any(|one| one.student == student && one.doubt.is_some()));
-            if !lateness_matters {
+        if !lateness_matters {
+            for line in &self.corrections.days_late {
                 add_notice(
                     line.days.line,
                     "its \"days late\" costs nothing without --late-rule",
                 );
-            } else if !is_waiting && !attempts().any(is_applied) {
-                let text = "its \"days late\" is ignored, because it fits no upload or a \
-                            later line replaces it";
-                add_notice(line.days.line, text);
             }
         }
         for record in records {

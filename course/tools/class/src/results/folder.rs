@@ -6,6 +6,8 @@ use crate::ledger::journal::{JOURNAL_FILE, Journal};
 use crate::results::edits;
 use crate::results::grade_history::{GradeHistory, HISTORY_FILE};
 use crate::settings::Settings;
+use crate::tables::reader::{Row, cell, parse_number, parse_table};
+use crate::tables::writer::unescape_formula;
 use anyhow::{Context, Result, bail, ensure};
 use handin::{Solution, write_atomically};
 use serde::de::DeserializeOwned;
@@ -122,13 +124,12 @@ impl ResultsFolder {
         Ok(Some(args.into_iter().map(OsString::from).collect()))
     }
 
-    /// Returns the grades of the last complete run, if there was one.
-    pub fn read_history(&self) -> Option<GradeHistory> {
-        if self.path.join(TEST_RUNS_DIR).exists() {
-            GradeHistory::read(&self.path)
-        } else {
-            GradeHistory::from_score_table(&self.path.join(SCORES_FILE))
-        }
+    /// Returns the rows of a table in the folder, without the header.
+    pub fn read_rows(&self, name: &str) -> Vec<Row> {
+        let bytes = fs::read(self.path.join(name)).unwrap_or_default();
+        let width = |rows: &[Row]| rows.first().map_or(0, Vec::len);
+        let table = parse_table(&bytes, width).unwrap_or_default();
+        table.rows.into_iter().skip(1).collect()
     }
 
     /// Returns the last grade that each student was given. If an earlier release graded the class,
@@ -137,10 +138,13 @@ impl ResultsFolder {
         if let Some(given) = self.read_json(GIVEN_GRADES_FILE, "Restore it, or delete it")? {
             return Ok(given);
         }
-        let points = GradeHistory::from_score_table(&self.path.join(SCORES_FILE));
         let scaled = GradeHistory::read(&self.path);
         let mut given = BTreeMap::new();
-        for (student, points) in points.into_iter().flat_map(|history| history.grades) {
+        for row in self.read_rows(SCORES_FILE) {
+            let student = unescape_formula(cell(&row, 0)).to_string();
+            let Some(points) = parse_number(cell(&row, 1)) else {
+                continue;
+            };
             let scaled_grade = scaled.as_ref().and_then(|one| one.grades.get(&student));
             let grade = GivenGrade::unreviewed(points, scaled_grade.copied());
             given.insert(student, grade);

@@ -7,11 +7,10 @@ use crate::ledger::journal::{Journal, RosterTimeRecord};
 use crate::model::submission::{Submission, read_solution, relative_path};
 use crate::results::folder::{GRADE_BOOK_FILE, LEDGER_FILE, ResultsFolder, SCORES_FILE};
 use crate::settings::Settings;
-use crate::tables::reader::{Row, cell, parse_number, parse_table};
+use crate::tables::reader::{Row, cell, parse_number};
 use crate::tables::writer::unescape_formula;
 use anyhow::{Result, ensure};
 use grade::lab::Lab;
-use std::fs;
 use std::path::Path;
 
 /// The text that marks a late penalty in `scores.csv`, as releases up to 5a1d6b8 wrote it.
@@ -33,8 +32,8 @@ pub fn check_legacy_options_are_repeated(
     if !results.has_grades_without_settings() {
         return Ok(());
     }
-    let scores = read_rows(results, SCORES_FILE);
-    let grade_book = read_rows(results, GRADE_BOOK_FILE);
+    let scores = results.read_rows(SCORES_FILE);
+    let grade_book = results.read_rows(GRADE_BOOK_FILE);
     let mut needs = Vec::new();
     let mut reasons = scores.iter().filter_map(|row| row.last());
     if reasons.any(|reason| reason.contains(LATE_PENALTY_PHRASE))
@@ -81,7 +80,7 @@ impl<'a> LegacyLedger<'a> {
         if !results.is_legacy_without_journal() {
             return None;
         }
-        let rows = read_rows(results, LEDGER_FILE);
+        let rows = results.read_rows(LEDGER_FILE);
         (!rows.is_empty()).then_some(LegacyLedger { results, rows })
     }
 
@@ -151,12 +150,4 @@ impl<'a> LegacyLedger<'a> {
             }
         }
     }
-}
-
-/// Returns the rows of a table in the results folder, without the header.
-fn read_rows(results: &ResultsFolder, name: &str) -> Vec<Row> {
-    let bytes = fs::read(results.path.join(name)).unwrap_or_default();
-    let width = |rows: &[Row]| rows.first().map_or(0, Vec::len);
-    let table = parse_table(&bytes, width).unwrap_or_default();
-    table.rows.into_iter().skip(1).collect()
 }

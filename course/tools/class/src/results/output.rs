@@ -139,8 +139,9 @@ impl OutputWriter<'_> {
         Vec::from_iter(names).join(", ")
     }
 
-    /// Returns lines for the instructor if some results were not made with the `current` tests.
-    pub fn describe_outdated_results(&self, current: &TestVersion) -> Vec<String> {
+    /// Returns lines for the instructor if some results were not made with the current tests.
+    pub fn describe_outdated_results(&self) -> Vec<String> {
+        let current = &self.reviewer.stored.version;
         let is_outdated = |results: &&TestResults| {
             let mut versions = results.versions.iter();
             versions.any(|version| version.as_ref() != Some(current))

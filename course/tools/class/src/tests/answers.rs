@@ -116,12 +116,6 @@ fn a_line_without_an_effect_gets_a_notice() {
         assert_contains(notices, notice);
         assert_contains(&class.read_result("report.html"), notice);
     }
-    let class = class_with_two_versions();
-    class.append_correction(&[("student", "Anna Bell"), ("days late", "1")]);
-    class.append_correction(&[("student", "Ben Cole"), ("days late", "1")]);
-    let output = class.run(&LATE_RULE_ARGS).unwrap();
-    assert_contains(&output, "line 2: its \"days late\" is ignored");
-    assert!(!output.contains("line 3: "), "{output}");
 }
 
 #[test]
