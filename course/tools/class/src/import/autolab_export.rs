@@ -13,6 +13,9 @@ use crate::tables::reader::{cell, parse_number};
 use jiff::{Timestamp, ZonedDateTime};
 use std::collections::BTreeSet;
 
+/// The normalized headers of the columns that are not problems.
+const FIXED_HEADERS: &str = "submissiontime email total firstname lastname section lecture";
+
 /// A view of a roster that was downloaded from Autolab with "Bulk export grades".
 #[derive(Clone, Copy)]
 pub struct AutolabGradeExport<'a> {
@@ -41,8 +44,19 @@ impl<'a> AutolabGradeExport<'a> {
     pub fn problems(&self) -> Option<Vec<String>> {
         let end = find_column(self.header, "firstname")?;
         let names = self.header.get(self.total_column + 1..end)?;
-        let is_in_place = self.time_column < self.total_column && !names.is_empty();
+        let is_in_place = self.time_column < self.total_column
+            && !names.is_empty()
+            && names.iter().all(|name| is_problem_header(name));
         is_in_place.then(|| names.iter().map(|name| name.trim().to_string()).collect())
+    }
+
+    /// Returns the problems in no particular order, if columns were moved but seem to be complete.
+    fn moved_problems(&self) -> Option<Vec<String>> {
+        let mut names = Vec::from_iter(self.header.iter().map(|name| name.trim().to_string()));
+        names.retain(|name| is_problem_header(name));
+        let mut fixed = FIXED_HEADERS.split(' ');
+        let is_complete = fixed.all(|name| find_column(self.header, name).is_some());
+        (is_complete && !names.is_empty()).then_some(names)
     }
 
     pub fn has_submission(&self, student: usize) -> bool {
@@ -67,8 +81,8 @@ impl<'a> AutolabGradeExport<'a> {
 
     /// Returns the sum of the student's scores, and the total after Autolab's penalties and tweaks.
     pub fn points_before_and_after_penalty(&self, student: usize) -> Option<(f64, f64)> {
-        let columns = (self.total_column + 1..).take(self.problems()?.len());
-        let scores = columns.filter_map(|column| parse_number(self.cell(student, column)));
+        let problems = self.problems().or_else(|| self.moved_problems())?;
+        let scores = problems.iter().filter_map(|name| self.score(student, name));
         let total = parse_number(self.cell(student, self.total_column))?;
         Some((scores.sum(), total))
     }
@@ -90,6 +104,11 @@ impl<'a> AutolabGradeExport<'a> {
         let row = self.roster.students[student].row;
         cell(&self.roster.table.rows[row], column)
     }
+}
+
+fn is_problem_header(header: &str) -> bool {
+    let name = normalize_name(header);
+    !name.is_empty() && FIXED_HEADERS.split(' ').all(|fixed| fixed != name)
 }
 
 /// Removes from a grade export the empty submissions that our own import created. `imported` are

@@ -73,8 +73,7 @@ pub fn parse_extension(text: &str, policy: &LatePolicy, journal: &Journal) -> Re
         return Ok(Extension::Days(days));
     }
     let parse = |text: &str| parse_deadline(text, &policy.zone);
-    // The parser for `--due` would take the 26 in 3.12.26 for a year of the first century.
-    let mut candidates: Vec<ZonedDateTime> = match parse(text).filter(|time| time.year() >= 2000) {
+    let mut candidates: Vec<ZonedDateTime> = match parse(text) {
         Some(time) => vec![time],
         None => {
             let candidates = spreadsheet_date::list_interpretations(text);

@@ -224,11 +224,9 @@ pub fn parse_deadline(text: &str, zone: &TimeZone) -> Option<ZonedDateTime> {
         without_offset.matches(':').count() > 1
     });
     let rest_of_minute = SignedDuration::from_secs(if has_seconds { 0 } else { 59 });
-    Some(
-        time.checked_add(rest_of_minute)
-            .ok()?
-            .to_zoned_datetime(zone.clone()),
-    )
+    let last_second = time.checked_add(rest_of_minute).ok()?;
+    // The 26 in 3.12.26 would be a year of the first century.
+    Some(last_second.to_zoned_datetime(zone.clone())).filter(|time| time.year() >= 2000)
 }
 
 /// Parses a time such as "2026-12-01 23:59:30 -0500", whose offset may also be "UTC" or "Z".

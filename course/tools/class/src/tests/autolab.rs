@@ -242,6 +242,25 @@ fn autolabs_extensions_and_tweaks_count_once() {
 }
 
 #[test]
+fn an_export_with_moved_columns_keeps_its_extensions() {
+    let row = format!("{},a@x.edu,10,5,5,a,Doe,1,1", export_time(HOUR));
+    for (from, to) in [(2, 8), (1, 4), (5, 0), (5, 8)] {
+        let mut roster = String::new();
+        for line in [export_header(&PROBLEMS).trim(), &row] {
+            let mut cells = Vec::from_iter(line.split(','));
+            let moved = cells.remove(from);
+            cells.insert(to, moved);
+            roster += &(cells.join(",") + "\n");
+        }
+        let class = TestClass::new(&roster);
+        submit(&class, "a", 1, [5.0, 5.0]);
+        class.run(&LATE_RULE_ARGS).unwrap();
+        assert_eq!(class.points(), ["10"], "{roster}");
+        assert_eq!(class.read_result("autolab.csv"), "a@x.edu,5,5\n");
+    }
+}
+
+#[test]
 fn the_export_is_read_with_its_offsets_grade_types_and_entities() {
     let rows = "2026-12-02 04:59:59 UTC,a@x.edu,zeroed,,,Ann,O&#39;Brien,&quot;&quot;,1\n\
                 2026-12-02 06:00:00 +0100,b@x.edu,9.0,5.0,5.0,Ben,Cole,A,1\n\

@@ -107,6 +107,7 @@ fn a_deadline_lasts_to_the_end_of_its_minute_or_day() {
         assert_eq!(deadline.as_second() - minute, seconds, "{text}");
     }
     assert!(parse_deadline("tomorrow", &zone).is_none());
+    assert!(parse_deadline("1.12.26", &zone).is_none());
 }
 
 #[test]
