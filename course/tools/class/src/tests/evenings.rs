@@ -10,7 +10,8 @@
 //! upload, a repeated upload and a write-up. The file to import must have the same grades. If the
 //! choice of attempts is broken on purpose, every grade that it lowers must be doubted.
 //!
-//! `EVENINGS=10000` plays more of them, and `FIRST_EVENING=SEED` sets the first seed.
+//! `EVENINGS=10000` plays more of them, and `FIRST_EVENING=SEED` sets the first seed. Add
+//! `--release` for more than a few hundred.
 
 pub mod downloads;
 mod instructor;
@@ -73,8 +74,6 @@ struct GradingSession<'a> {
     counts: &'a mut OutcomeCounts,
     /// The options after `--`.
     grader_args: Vec<String>,
-    /// The output of all runs, for a failure message.
-    transcript: String,
     /// The questions whose answers have been pasted, so that a repeated one is skipped.
     checked_questions: BTreeSet<String>,
 }
@@ -84,7 +83,7 @@ impl Drop for GradingSession<'_> {
         if thread::panicking() {
             let corrections = fs::read_to_string(self.class.path("results/corrections.csv"));
             let ledger = fs::read_to_string(self.class.path("results/ledger.csv"));
-            println!("{}\n{:?}", self.transcript, self.teams);
+            println!("{:?}", self.teams);
             println!("{}\n{}", corrections.unwrap(), ledger.unwrap());
             println!("To repeat this: FIRST_EVENING={} EVENINGS=1", self.seed);
         }
@@ -111,7 +110,6 @@ impl GradingSession<'_> {
             class,
             teams: Team::invent_class(system, &mut rng),
             counts,
-            transcript: String::new(),
             checked_questions: BTreeSet::new(),
         };
         let policy = Policy {
@@ -342,7 +340,6 @@ impl GradingSession<'_> {
         all.push("--");
         all.extend(self.grader_args.iter().map(String::as_str));
         let (output, result) = self.class.run_capturing_output(&all);
-        self.transcript += &format!("$ {args:?} {rule:?}\n{output}{result:?}\n\n");
         assert!(!output.contains("Building"), "a stored result was not used");
         // An adjustment can raise a grade above Moodle's maximum, which is no question.
         let error = result.err().filter(|error| !error.contains("--full-marks"));

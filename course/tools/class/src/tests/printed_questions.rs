@@ -115,14 +115,12 @@ impl TestClass {
                 {
                     assert_eq!(grades.get(name).copied(), grade.parse().ok(), "{answer:?}");
                 }
-                for (path, bytes) in &saved {
-                    fs::write(path, bytes).unwrap();
-                }
-                for (path, _) in read_files(&results)
-                    .iter()
-                    .filter(|file| !saved.contains(file))
-                {
+                let current = read_files(&results);
+                for (path, _) in current.iter().filter(|file| !saved.contains(file)) {
                     fs::remove_file(path).unwrap();
+                }
+                for (path, bytes) in saved.iter().filter(|file| !current.contains(file)) {
+                    fs::write(path, bytes).unwrap();
                 }
                 count += 1;
             }
