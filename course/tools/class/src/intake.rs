@@ -58,8 +58,9 @@ impl<'a> IntakeOptions<'a> {
         journal.identify_uploads(uploads, folder);
         if let Some(ledger) = &self.legacy_ledger {
             ledger.mark_uploads_as_seen_before(uploads, folder, self.lab, journal.run);
-            let times = self.roster.map(roster_uploads::list_upload_times);
-            ledger.mark_roster_times_as_seen_before(journal, times.unwrap_or_default());
+            if let Some(roster) = self.roster {
+                ledger.mark_roster_times_as_seen_before(journal, roster);
+            }
         }
         roster_uploads::add_placeholders_for_skipped_versions(uploads, journal, folder);
         if let Some(roster) = self.roster {

@@ -28,11 +28,7 @@ pub enum AttemptRule {
 
 impl fmt::Display for AttemptRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            AttemptRule::Latest => "latest",
-            AttemptRule::OnTime => "on-time",
-            AttemptRule::Best => "best",
-        })
+        f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())
     }
 }
 

@@ -221,8 +221,6 @@ impl Corrections {
             !needs_student || !students.is_empty(),
             "this correction needs a name in the student column"
         );
-        let is_about_upload =
-            cells.days_late.is_some() || cells.counts.is_some() || cells.owners.is_some();
         if let Some(file) = &cells.file {
             let is_legacy = seen.is_legacy && !cells.has_counts_or_owner();
             let semantics = if is_legacy {
@@ -250,14 +248,8 @@ impl Corrections {
         }
 
         let names_both = cells.students.is_some() && cells.file.is_some();
-        let names_one = cells.students.is_some() || cells.file.is_some();
         if new.comment.is_some() && students.is_empty() && !names_both {
             self.add_notice(line.number, "no student gets its comment");
-        } else if names_one
-            && !(names_both || is_about_upload || changes_grade)
-            && !cells.has_remark
-        {
-            self.add_notice(line.number, "it has no correction");
         }
         for student in students {
             let old = self.students.remove(&student).unwrap_or_default();

@@ -93,15 +93,8 @@ pub fn reconcile_with_roster(
     roster_current_until_runs
 }
 
-/// Returns each student's name with the time of their last upload, if the roster has that time.
-pub fn list_upload_times(roster: &Roster) -> Vec<(&str, String)> {
-    let students = roster.students.iter().enumerate();
-    let times =
-        students.filter_map(|(i, student)| Some((&*student.name, read_upload_time(roster, i)?)));
-    times.collect()
-}
-
-fn read_upload_time(roster: &Roster, student: usize) -> Option<String> {
+/// Returns the time of the student's last upload, if the roster has it.
+pub fn read_upload_time(roster: &Roster, student: usize) -> Option<String> {
     match AutolabGradeExport::from_roster(roster) {
         Some(export) => Some(export.submission_time(student).ok()?.to_string()),
         None => roster.students[student].moodle_status.clone()?.time,

@@ -34,8 +34,6 @@ pub struct CourseSystem {
     pub has_internal_ids: bool,
     /// Whether the export marks every late submission, so that an unmarked one is on time.
     pub marks_late_submissions: bool,
-    /// Whether the export's times lack a zone, so that they are read in the deadline's.
-    pub has_local_times: bool,
     /// Whether the export numbers an account's uploads in the order in which they arrived.
     pub has_sequential_upload_numbers: bool,
     /// The columns of this system's rosters. Each entry has a column's meaning and a
@@ -51,7 +49,6 @@ pub const COLLECTED_BY_HAND: CourseSystem = CourseSystem {
     file_pattern: "",
     has_internal_ids: false,
     marks_late_submissions: false,
-    has_local_times: false,
     has_sequential_upload_numbers: false,
     columns: &[
         (Identifier(Name), "student name fullname studentname"),
@@ -79,7 +76,6 @@ pub const AUTOLAB: CourseSystem = CourseSystem {
 pub const BLACKBOARD: CourseSystem = CourseSystem {
     name: "Blackboard",
     file_pattern: r"^(?<key>.+)_attempt_(?<attempt>\d{4}(-\d\d){5})(_.+|\.txt)$",
-    has_local_times: true,
     ..COLLECTED_BY_HAND
 };
 
@@ -87,7 +83,6 @@ const BRIGHTSPACE: CourseSystem = CourseSystem {
     name: "Brightspace",
     file_pattern: r"^(?<id>\d+)-\d+ - (?<name>.+?)( ?- (?<attempt>[^-]*\d{4}[^-]*?))?( - .+)?$",
     has_internal_ids: true,
-    has_local_times: true,
     columns: &[(Identifier(Id), "orgdefinedid")],
     ..COLLECTED_BY_HAND
 };

@@ -3,7 +3,9 @@
 
 use crate::cli::Arguments;
 use crate::import::grade_book::is_same_score;
+use crate::import::roster::Roster;
 use crate::ledger::journal::{Journal, RosterTimeRecord};
+use crate::ledger::roster_uploads::read_upload_time;
 use crate::model::submission::{Submission, read_solution, relative_path};
 use crate::results::folder::{GRADE_BOOK_FILE, LEDGER_FILE, ResultsFolder, SCORES_FILE};
 use crate::settings::Settings;
@@ -131,22 +133,20 @@ impl<'a> LegacyLedger<'a> {
         }
     }
 
-    /// Records in the `journal` that the roster's upload `times` were already seen in the previous
+    /// Records in the `journal` that the roster's upload times were already seen in the previous
     /// run, because the instructor may still be using the same roster file. This applies only to
     /// students who have an upload in this ledger.
-    pub fn mark_roster_times_as_seen_before(
-        &self,
-        journal: &mut Journal,
-        times: Vec<(&str, String)>,
-    ) {
-        for (student, time) in times {
+    pub fn mark_roster_times_as_seen_before(&self, journal: &mut Journal, roster: &Roster) {
+        for (index, student) in roster.students.iter().enumerate() {
             let has_upload = |row: &Row| {
-                unescape_formula(cell(row, STUDENT_COLUMN)) == student
+                unescape_formula(cell(row, STUDENT_COLUMN)) == student.name
                     && !cell(row, FILE_COLUMN).is_empty()
             };
-            if self.rows.iter().any(has_upload) {
+            if self.rows.iter().any(has_upload)
+                && let Some(time) = read_upload_time(roster, index)
+            {
                 let seen = RosterTimeRecord::new(&time, journal.run - 1, true);
-                journal.roster_times.insert(student.to_string(), seen);
+                journal.roster_times.insert(student.name.clone(), seen);
             }
         }
     }

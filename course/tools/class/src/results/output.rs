@@ -166,8 +166,7 @@ impl OutputWriter<'_> {
         ]
     }
 
-    /// Returns the grades that the course system may lack. Returns
-    /// `None` if there is no course system to import them into.
+    /// Returns the grades that the course system may lack, or `None` if there is no such system.
     pub fn build_import_file(&self, grades: &[Grade]) -> Result<Option<ImportFile>> {
         let mut students = Vec::from_iter(0..grades.len());
         // If a grade changes back, a grade book from before the last import seems to have it.
@@ -216,10 +215,7 @@ impl OutputWriter<'_> {
     /// system.
     fn describe_import_file(&self) -> String {
         match (&self.autolab, self.grade_book) {
-            (Some(_), _) => format!(
-                "Autolab imports {AUTOLAB_FILE}, which has a column for each problem. The run's \
-                 output lists what that file cannot express."
-            ),
+            (Some(_), _) => format!("Autolab imports {AUTOLAB_FILE}, and not {GRADE_BOOK_FILE}."),
             (None, Some(book)) => {
                 let column = book.describe_column(&self.assignment);
                 format!("In {GRADE_BOOK_FILE}, the grades are in {column}.")
@@ -270,11 +266,7 @@ impl OutputWriter<'_> {
         };
         let path = self.results.path.join(GRADE_BOOK_FILE);
         let mut lines = vec![format!("Grade book: {}", path.display())];
-        let column = book.describe_column(&self.assignment);
-        lines.push(format!("  The grades are in {column}."));
-        if self.autolab.is_some() {
-            lines.push("  It is for your records. The file for Autolab is below.".to_string());
-        }
+        lines.push(format!("  {}", self.describe_import_file()));
         lines.extend(self.scheme.describe_scale_mismatch(book));
         lines
     }

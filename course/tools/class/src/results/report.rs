@@ -3,10 +3,9 @@
 
 use crate::grading::failure_summary::{FailureCause, find_diagnosis};
 use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, Status, round};
-use crate::ledger::attempt::Decision;
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::records::Ledger;
-use crate::ledger::view::{abbreviate_names, to_terminal_lines};
+use crate::ledger::view::to_terminal_lines;
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::results::folder::feedback_file_name;
 use crate::tables::reader::Row;
@@ -107,7 +106,6 @@ impl Report {
             score_distribution(&points, scheme),
             common_failures(grades),
             grade_table(grades, scheme),
-            late_submissions(ledger),
             missing_submissions(input)?,
             identical_submissions(ledger, input.solutions),
         ];
@@ -223,16 +221,7 @@ fn notes_section(input: &ReportInput<'_>) -> Section {
     let mut add = |subject: &str, note: &str| {
         rows.push(vec![Cell::Text(subject.into()), Cell::Text(note.into())])
     };
-    let mut attempts = input
-        .ledger
-        .records
-        .iter()
-        .flat_map(|record| &record.attempts);
-    if input.policy.is_zone_assumed
-        && input.policy.deadline.is_some()
-        && attempts
-            .any(|one| one.submission.time.is_some() && !one.submission.system.has_local_times)
-    {
+    if input.policy.is_zone_assumed && input.policy.deadline.is_some() {
         add(
             "The class",
             "the deadline is in this machine's zone unless you pass --time-zone",
@@ -450,42 +439,6 @@ fn needs_review_section(grades: &[Grade], resemblances: &[Option<String>]) -> Se
     Section {
         title: "Needs review",
         columns: &["student", "why"],
-        rows,
-        ..Section::default()
-    }
-}
-
-fn late_submissions(ledger: &Ledger) -> Section {
-    let mut rows = Vec::new();
-    for record in &ledger.records {
-        let mut texts = Vec::new();
-        // Later commits are usually work on the next part, not late submissions.
-        let is_graded_on_time = record.graded_attempt().is_some_and(|graded| {
-            graded.submission.commit.is_some() && !graded.late_finding.lateness.is_late()
-        });
-        for attempt in record.attempts.iter().filter(|_| !is_graded_on_time) {
-            let lateness = attempt.late_finding.lateness;
-            let text = match attempt.decision {
-                Decision::TooLate => format!("{lateness}, not accepted"),
-                Decision::Counts | Decision::Undecided if lateness.is_late() => {
-                    attempt.describe_lateness()
-                }
-                _ => continue,
-            };
-            if !texts.contains(&text) {
-                texts.push(text);
-            }
-        }
-        if !texts.is_empty() {
-            rows.push(vec![
-                Cell::Text(record.name.clone()),
-                Cell::Text(abbreviate_names(&texts)),
-            ]);
-        }
-    }
-    Section {
-        title: "Late submissions",
-        columns: &["student", "how late"],
         rows,
         ..Section::default()
     }

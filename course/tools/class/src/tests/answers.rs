@@ -102,7 +102,6 @@ fn a_line_without_an_effect_gets_a_notice() {
         ("Ben Cole,,,,,1\nBen Cole,,,,yes", "excuses Ben Cole"),
         ("Ben Cole,,1", "without --late-rule"),
         ("Ben Cole,,,1", "without --late-rule"),
-        ("Ben Cole", "has no correction"),
         (",,,,,,Well done", "no student gets"),
     ] {
         let class = class_with_two_versions();

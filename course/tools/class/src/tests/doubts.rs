@@ -134,8 +134,6 @@ fn a_grade_gets_a_note_after_its_upload_goes_to_another_student() {
     class.write("roster.csv", "Name,Lab\nanna,7\nben,\n");
     class.append_correction(&[("file", "anna"), ("owner", "ben")]);
     class.run_expecting_note(&[], "no submission, but the grade book keeps its 7");
-    class.write("roster.csv", "Name,Lab\nanna,\nben,7\n");
-    class.run_expecting_note(&[], "no submission, but an earlier run gave 7");
 }
 
 #[test]

@@ -200,10 +200,9 @@ fn a_name_that_may_mark_a_file_as_late_makes_its_lateness_unknown() {
 }
 
 #[test]
-fn a_penalty_that_depends_on_a_servers_zone_gets_a_note() {
+fn a_deadline_in_a_servers_zone_gets_a_note() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
-    let commit = ("a", ON_TIME_UNIX_SECONDS, "raft.rs", "//////////");
-    create_git_history(&class.path("handins/abell"), &[commit]);
+    class.submit_to_blackboard("abell", "2026-12-01-20-00-00", 10);
     let zone = TimeZone::system();
     let is_server = zone.iana_name().is_none_or(|name| name.ends_with("UTC"));
     let result = class.run(&["--late-rule", "--due", "2026-12-01"]);

@@ -32,7 +32,7 @@ fn the_report_shows_late_missing_and_identical_submissions() {
     for part in [
         "4 of 5 students have a score. Mean 5.5, median 5.5, where full marks are 10.",
         "\n  x: it matches no student on the roster",
-        "<td>b<td>late by an unknown number of days",
+        "<td>late by an unknown number of days",
         "<tr><th>student<th>grade\n<tr><td>c<td>none\n",
         "<td>a; b\n</table>",
     ] {

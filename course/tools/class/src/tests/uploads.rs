@@ -39,7 +39,6 @@ pub fn git(class: &TestClass, folder: &str, args: &str) {
 #[test]
 fn only_a_commit_that_changes_the_solution_is_late() {
     for (days, path, points) in [
-        (5, "README.md", "5"),
         (2, "README.md", "5"),
         (2, "raft/tests/mine.rs", "5"),
         (2, "kvraft/src/server.rs", "5"),
