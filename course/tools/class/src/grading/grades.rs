@@ -378,7 +378,7 @@ fn describe_graded_submission(record: &StudentRecord, policy: &LatePolicy) -> Op
         None
     } else if has(Decision::OtherAccountAssigned)
         || has(Decision::Discarded)
-        || record.instructors_choice_line.is_some()
+        || record.is_chosen_by_instructor
     {
         Some("the submission that the instructor chose".to_string())
     } else if let Some(commit) = record

@@ -116,9 +116,8 @@ impl LatenessFinder<'_> {
         seen: &mut CorrectionLineRecord,
     ) -> Vec<usize> {
         let name = &self.data.class.members[self.student].name;
-        let serial = |attempt: &Attempt| attempt.submission.identity.serial;
         if let Some(serials) = seen.targets.get(name) {
-            return indexes_where(attempts, |attempt| serials.contains(&serial(attempt)));
+            return indexes_where(attempts, |attempt| serials.contains(&attempt.serial()));
         }
         let written_after_run = seen.written_after_run(attempts.iter().map(|one| &one.submission));
         let known = indexes_where(attempts, |attempt| {
@@ -151,7 +150,7 @@ impl LatenessFinder<'_> {
             }
         }
         if !targets.is_empty() {
-            let serials = targets.iter().map(|&index| serial(&attempts[index]));
+            let serials = targets.iter().map(|&index| attempts[index].serial());
             seen.targets.insert(name.clone(), serials.collect());
         }
         targets

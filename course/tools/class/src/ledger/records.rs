@@ -54,8 +54,8 @@ pub struct StudentRecord {
     pub rule: Option<AttemptRule>,
     /// Whether the graded attempt was chosen because it has the most points.
     pub is_chosen_by_points: bool,
-    /// The line of `corrections.csv` in which the instructor chose the attempt to grade, if any.
-    pub instructors_choice_line: Option<usize>,
+    /// Whether the instructor chose the attempt to grade.
+    pub is_chosen_by_instructor: bool,
     /// If the student is excused, where that is recorded, such as "the grade book".
     pub excused_by: Option<String>,
     /// What has to be settled before the student can get a grade, if anything.
@@ -255,7 +255,6 @@ impl LedgerBuilder<'_> {
                 choice.untested = chooser.find_untested_autolab_version(&attempts);
             }
         }
-        let verdict = instructors_choice.and_then(|index| attempts[index].verdict.as_ref());
         let mut record = StudentRecord {
             student,
             has_assumption: false,
@@ -265,7 +264,7 @@ impl LedgerBuilder<'_> {
             }),
             name: member.name.clone(),
             emails: member.emails.clone(),
-            instructors_choice_line: verdict.map(|verdict| verdict.line),
+            is_chosen_by_instructor: instructors_choice.is_some(),
             attempts,
             graded_index: choice.graded,
             is_chosen_by_points: choice.is_by_points,

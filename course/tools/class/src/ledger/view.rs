@@ -96,7 +96,7 @@ fn describe_decision(record: &StudentRecord, attempt: &Attempt) -> (&'static str
     let is_excused = record.excused_by.is_some();
     let (counts, reason) = match attempt.decision {
         Decision::Counts | Decision::Undecided if is_excused => ("no", "excused"),
-        Decision::Counts if record.instructors_choice_line.is_some() => ("yes", "chosen"),
+        Decision::Counts if record.is_chosen_by_instructor => ("yes", "chosen"),
         Decision::Counts if record.attempts.len() == 1 => ("yes", "only submission"),
         Decision::Counts if record.needs_more_tests() => {
             ("yes", "unless another attempt earns more")

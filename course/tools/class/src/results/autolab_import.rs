@@ -255,7 +255,6 @@ impl<'a> AutolabImport<'a> {
     ) -> Option<Vec<f64>> {
         let mut scores = self.test_scores(grade)?;
         let points = grade.points?;
-        let has_late_penalty = self.data.policy.has_late_penalty;
         let latest_id = find_latest_autolab_submission(self.data.submissions, email);
         let mut attempts = record.attempts.iter();
         let latest = attempts.find(|one| Some(one.upload_id) == latest_id);
@@ -286,7 +285,7 @@ impl<'a> AutolabImport<'a> {
         let adjustment = record.adjustment();
         if adjustment.is_some() {
             caveats.push(ImportCaveat::ScoresIncludeAdjustment);
-            if !has_late_penalty && formula.lateness != Lateness::ON_TIME {
+            if !self.data.policy.has_late_penalty && formula.lateness != Lateness::ON_TIME {
                 caveats.push(ImportCaveat::LatePenaltyScalesAdjustment);
             }
         }

@@ -2,7 +2,7 @@
 
 use crate::grading::grades::Grade;
 use anyhow::Result;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -31,9 +31,7 @@ impl GradeHistory {
     /// Returns one line for each student whose grade is now different.
     pub fn changes(&self, grades: &[Grade]) -> Vec<String> {
         let current = grades_by_student(grades);
-        let mut students: Vec<&String> = self.grades.keys().chain(current.keys()).collect();
-        students.sort();
-        students.dedup();
+        let students: BTreeSet<&String> = self.grades.keys().chain(current.keys()).collect();
         let show = |grade: Option<&f64>| grade.map_or("no grade".to_string(), f64::to_string);
         let mut lines = Vec::new();
         for student in students {

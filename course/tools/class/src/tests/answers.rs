@@ -42,6 +42,17 @@ fn an_owner_covers_the_account_and_chooses_no_upload() {
 }
 
 #[test]
+fn days_late_stay_with_their_upload() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit("bcole/raft.rs", 5);
+    let class = class.after_listing(&LATE_RULE_ARGS);
+    // The line is new to the run that also sees the new upload.
+    class.append_correction(&[("file", "bcole"), ("days late", "0")]);
+    class.submit("bcole/raft.rs", 10);
+    class.run_expecting_question(&[], "bcole is possibly late");
+}
+
+#[test]
 fn an_answer_follows_a_file_that_the_instructor_moves() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit("bcole/raft.rs", 10);

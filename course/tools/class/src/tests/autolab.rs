@@ -198,10 +198,7 @@ fn the_time_belongs_to_the_highest_version() {
     let class = create_class(&PROBLEMS, &[("a", Some(4 * DAY + HOUR))]);
     submit(&class, "a", 9, [5.0, 0.0]);
     submit(&class, "a", 10, [5.0, 5.0]);
-    assert_contains(
-        &class.run(&LATE_RULE_ARGS).unwrap_err(),
-        "Corrections needed",
-    );
+    class.run_expecting_question(&LATE_RULE_ARGS, "_9_raft.rs is possibly late");
     assert_eq!(class.days_late(), ["5", "unknown", "unknown"]);
     assert!(!class.path("results/autolab.csv").exists());
 

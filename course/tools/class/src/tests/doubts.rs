@@ -75,6 +75,18 @@ fn a_doubtful_grade_of_an_earlier_release_stays_and_is_listed() {
 }
 
 #[test]
+fn an_upload_that_fails_the_first_test_is_not_an_on_time_attempt() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit_to_blackboard("abell", ON_TIME, 0);
+    let file = format!("Lab_abell_attempt_{ON_TIME}_raft.rs");
+    class.submit_script(&file, r#"echo '{"scores":{"first":0,"second":5}}'; exit"#);
+    class.submit_to_blackboard("abell", "2026-12-02-20-00-00", 10);
+    let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
+    class.run(&args).unwrap();
+    assert_eq!(class.points(), ["9", ""]);
+}
+
+#[test]
 fn more_time_for_the_class_never_lowers_a_grade() {
     for (rule, more_time, bens) in [
         ("on-time", ["--due", "2026-12-02"], "8"),

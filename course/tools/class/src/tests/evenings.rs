@@ -19,15 +19,14 @@ pub mod world;
 
 use super::printed_questions::parse_questions;
 use super::{TestClass, format_log};
-use crate::grading::test_results::Stage;
+use crate::grader_args::parse_options;
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::choice::sabotage;
 use crate::model::lms::COURSE_SYSTEMS;
 use crate::results::folder::ResultsFolder;
 use crate::results::test_setup::TestSetup;
-use clap::{Parser, ValueEnum};
+use clap::ValueEnum;
 use downloads::Downloader;
-use grade::Options;
 use grade::lab::Lab;
 use handin::Solution;
 use instructor::Instructor;
@@ -301,7 +300,7 @@ impl GradingSession<'_> {
     /// Stores a result for each of the `uploads`, so that no run starts the grader.
     fn store_test_results<'u>(&self, uploads: impl Iterator<Item = &'u Upload>) {
         let args: Vec<OsString> = self.grader_args.iter().map(OsString::from).collect();
-        let options = Options::parse_from([OsString::new()].iter().chain(&args));
+        let options = parse_options(&args).unwrap();
         let results = ResultsFolder {
             path: self.class.path("results"),
         };
@@ -311,7 +310,6 @@ impl GradingSession<'_> {
         }
         let stored = setup.open_stored_results(&results, &options, FIRST_SEED, false);
         let stored = stored.unwrap();
-        let stages = Stage::list(&options).unwrap();
         for upload in uploads.filter(|upload| upload.kind == UploadKind::NewSolution) {
             let solution = Solution {
                 lab: Lab::Two,
@@ -325,7 +323,7 @@ impl GradingSession<'_> {
                 scores.push((test.problem, score));
             }
             let log = format_log(&scores);
-            stored.add_run(&solution, &stages, log).unwrap();
+            stored.add_run(&solution, &stored.plan.stages, log).unwrap();
         }
     }
 

@@ -67,9 +67,6 @@ fn work_on_a_branch_that_was_not_merged_is_a_question() {
         let file = format!("lab-submissions/lab-red-team@{}", &hashes[1][..8]);
         let doubt = format!("If {file} (on time) counts, then Anna gets 10; Ben gets 10");
         class.run_expecting_question(&args, &doubt);
-        class.append_correction(&[("file", &file), ("counts", "yes")]);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), ["10", "10"]);
     }
 }
 

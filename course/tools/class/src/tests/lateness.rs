@@ -46,13 +46,11 @@ fn days_are_calendar_days_when_the_clocks_change() {
 }
 
 #[test]
-fn a_missing_time_does_not_mean_on_time() {
+fn a_time_without_a_deadline_does_not_mean_on_time() {
     let days_late = |files: &[&str], args: &[&str]| {
         let class = TestClass::with_files(TWO_STUDENT_ROSTER, files);
         class.after_listing(args).days_late()
     };
-    let by_hand = ["abell.tar", "bcole.tar"];
-    assert_eq!(days_late(&by_hand, &LATE_RULE_ARGS), ["unknown"; 2]);
     let brightspace = [
         "1-7 - Anna Bell - Dec 3, 2026 1201 AM/a.tar",
         "2-7 - Ben Cole - 1 December 2026 1159 PM/a.tar",

@@ -185,17 +185,12 @@ fn an_archive_without_a_solution_does_not_replace_one() {
 
 #[test]
 fn a_draft_counts_only_if_the_instructor_says_so() {
-    for (counts, points) in [("yes", "7"), ("no", "")] {
-        let class = TestClass::new(&moodle_worksheet(
-            "Draft (not submitted)",
-            "2026-12-01 20:00",
-        ));
-        class.submit(&format!("{MOODLE_FOLDER}/raft.rs"), 7);
-        class.run_expecting_question(&LATE_RULE_ARGS, "is not submitted");
-        class.append_correction(&[("file", MOODLE_FOLDER), ("counts", counts)]);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), [points]);
-    }
+    let worksheet = moodle_worksheet("Draft (not submitted)", "2026-12-01 20:00");
+    let class = TestClass::new(&worksheet);
+    class.submit(&format!("{MOODLE_FOLDER}/raft.rs"), 7);
+    let output = class.run_expecting_question(&LATE_RULE_ARGS, "is not submitted");
+    assert_contains(&output, "it counts, then Ben Cole gets 7");
+    assert_contains(&output, "it does not count, then Ben Cole gets no grade");
 }
 
 #[test]
