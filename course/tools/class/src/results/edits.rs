@@ -19,13 +19,6 @@ pub fn save_checksum(results: &Path, name: &str, content: &[u8]) -> Result<()> {
     write_atomically(&results.join(CHECKSUMS_DIR).join(name), checksum(content))
 }
 
-/// Returns whether a run wrote this `content` to the file `name`, and the file still has it.
-pub fn is_up_to_date(results: &Path, name: &str, content: &[u8]) -> bool {
-    let recorded = fs::read_to_string(results.join(CHECKSUMS_DIR).join(name));
-    recorded.is_ok_and(|recorded| recorded == checksum(content))
-        && fs::read(results.join(name)).is_ok_and(|old| old == content)
-}
-
 /// Backs up the generated file `name` in the `results` folder, if someone has edited it since the
 /// grader wrote it. Call this before replacing or removing the file.
 pub fn back_up_if_edited(results: &Path, name: &str) -> Result<()> {

@@ -274,9 +274,6 @@ impl ResultsFolder {
     /// Writes a generated file, such as a score table. If the instructor has edited the previous
     /// version, that version is backed up first.
     pub fn write_output(&self, name: &str, content: impl AsRef<[u8]>) -> Result<()> {
-        if edits::is_up_to_date(&self.path, name, content.as_ref()) {
-            return Ok(());
-        }
         edits::back_up_if_edited(&self.path, name)?;
         self.write_state(name, &content)?;
         edits::save_checksum(&self.path, name, content.as_ref())

@@ -407,3 +407,9 @@ fn every_run_ends_with_the_true_grades_or_with_a_question() {
         assert!(counts.caught_mistakes > 0, "{counts:?}");
     }
 }
+
+/// In this evening, a student adds a copy of a file whose days late the instructor has set.
+#[test]
+fn a_copy_in_moodle_is_as_late_as_its_corrected_original() {
+    GradingSession::simulate(348, &mut OutcomeCounts::default());
+}

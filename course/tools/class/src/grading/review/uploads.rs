@@ -180,10 +180,16 @@ impl GradeReview<'_> {
         }
     }
 
-    /// Returns the first upload of the solution that `attempt` repeats, if it repeats one.
+    /// Returns the upload whose lateness `attempt` inherits because it has the same solution. That
+    /// is the first one, unless the instructor set the days late of another.
     fn find_original(&self, attempt: &Attempt) -> Option<&Attempt> {
+        let line = |one: &Attempt| one.corrected_days_late.as_ref().map(|days| days.line);
         self.record.attempts.iter().rfind(|one| {
-            attempt.is_newer_than(one) && !is_withdrawn(one) && one.has_same_code(attempt, self.lab)
+            let takes_precedence = match (line(one), line(attempt)) {
+                (None, None) => attempt.is_newer_than(one),
+                (theirs, own) => theirs > own,
+            };
+            takes_precedence && !is_withdrawn(one) && one.has_same_code(attempt, self.lab)
         })
     }
 
