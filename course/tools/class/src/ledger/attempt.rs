@@ -171,6 +171,10 @@ impl Attempt {
             // ILIAS uses a number again if the student deletes the file that had it.
             return (a.identity.first_run, a.sequence) > (b.identity.first_run, b.sequence);
         }
+        let is_copy = is_same_system && a.identity.fingerprint == b.identity.fingerprint;
+        if is_copy && *a.system == lms::MOODLE {
+            return a.identity.first_run > b.identity.first_run;
+        }
         b.is_missing() && a.identity.first_run > b.identity.last_run
     }
 }

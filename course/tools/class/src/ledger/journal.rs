@@ -46,6 +46,8 @@ pub struct Journal {
     pub roster_times: BTreeMap<String, RosterTimeRecord>,
     /// What Moodle's worksheet said while an upload was its student's last, by serial number.
     pub moodle_statuses: BTreeMap<u32, moodle::Status>,
+    /// The first late status that an upload shared with other files, which limits how late it is.
+    pub shared_moodle_statuses: BTreeMap<u32, moodle::Status>,
     /// Everyone who has ever been on the roster, by name.
     students: BTreeMap<String, RosterEntry>,
     /// The names of the students who had no submission in Autolab when a run wrote a row for them.

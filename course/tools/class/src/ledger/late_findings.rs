@@ -63,7 +63,12 @@ impl LatenessFinder<'_> {
                 .data
                 .policy
                 .days_after_due(attempt.submission.timestamp());
-            self.apply_stated_lateness(attempt);
+            if attempt.late_finding.lateness == Lateness::Unknown
+                && let Some(status) = journal.shared_moodle_statuses.get(&attempt.serial())
+            {
+                self.apply_stated_lateness(attempt, status.stated_lateness(self.data.policy));
+            }
+            self.apply_stated_lateness(attempt, self.stated_lateness_for(attempt));
             if let Some(extension) = extension {
                 self.apply_extension(attempt, extension);
             }
@@ -273,6 +278,8 @@ impl LatenessFinder<'_> {
         let has_other_file = time_record.is_some_and(RosterTimeRecord::has_attachments)
             || attempts.iter().any(is_other_file);
         if status.lateness.is_late() && has_other_file {
+            let shared = journal.shared_moodle_statuses.entry(serial);
+            shared.or_insert_with(|| row.clone());
             let source = format!(
                 "{} is for the last of several files, which may not be the code",
                 status.source
@@ -298,8 +305,8 @@ impl LatenessFinder<'_> {
     }
 
     /// Allows for a later deadline that the course system has for this student.
-    fn apply_stated_lateness(&self, attempt: &mut Attempt) {
-        let Some(stated) = self.stated_lateness_for(attempt) else {
+    fn apply_stated_lateness(&self, attempt: &mut Attempt, stated: Option<StatedLateness>) {
+        let Some(stated) = stated else {
             return;
         };
         attempt.granted_days = match self.data.policy.days_after_due(stated.time) {
@@ -311,8 +318,8 @@ impl LatenessFinder<'_> {
         let finding = &mut attempt.late_finding;
         if *system == lms::MOODLE {
             // Moodle's status already counts from the student's own deadline.
-            attempt.max_days_late =
-                Some(stated.days + attempt.granted_days.min(attempt.extension_days));
+            let days = stated.days + attempt.granted_days.min(attempt.extension_days);
+            attempt.max_days_late = Some(attempt.max_days_late.map_or(days, |max| max.min(days)));
         } else if let Lateness::Days(days @ 1..) = finding.lateness
             && attempt.granted_days > 0
         {

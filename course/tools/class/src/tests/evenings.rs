@@ -408,8 +408,10 @@ fn every_run_ends_with_the_true_grades_or_with_a_question() {
     }
 }
 
-/// In this evening, a student adds a copy of a file whose days late the instructor has set.
+/// In these evenings, a correction or an earlier worksheet had settled the original's lateness.
 #[test]
-fn a_copy_in_moodle_is_as_late_as_its_corrected_original() {
-    GradingSession::simulate(348, &mut OutcomeCounts::default());
+fn a_later_copy_in_moodle_keeps_the_grade() {
+    for seed in [348, 628] {
+        GradingSession::simulate(seed, &mut OutcomeCounts::default());
+    }
 }
