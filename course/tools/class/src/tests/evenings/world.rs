@@ -207,7 +207,7 @@ impl Team {
         };
         let is_better = |&index: &usize| {
             self.uploads[index].downloaded_as.is_some()
-                && self.hundredths(index) > self.hundredths(counted)
+                && self.grade_for(Some(index)) > self.grade_for(Some(counted))
         };
         self.policy.rule.is_none()
             && self.chosen.is_none()
@@ -217,17 +217,22 @@ impl Team {
     /// Returns whether the adjustment was made for other uploads than the one that now counts.
     pub fn has_outdated_adjustment(&self) -> bool {
         let known = &self.known_when_adjusted;
-        self.adjustment.is_some_and(|points| points != 0)
-            && !known.is_empty()
-            && self.counted().is_some_and(|index| !known.contains(&index))
+        let changes_grade = |i| self.grade_for(Some(i)) != f64::from(self.hundredths(i)) / 100.0;
+        let is_outdated = |index| !known.contains(&index) && changes_grade(index);
+        !known.is_empty() && self.counted().is_some_and(is_outdated)
     }
 
     pub fn true_grade(&self) -> Option<f64> {
         if self.is_excused || self.candidates().is_empty() && self.adjustment.is_none() {
             return None;
         }
-        let hundredths = self.counted().map_or(0, |index| self.hundredths(index));
+        Some(self.grade_for(self.counted()))
+    }
+
+    /// Returns the grade if this `upload` counts. A deduction can make several uploads give 0.
+    fn grade_for(&self, upload: Option<usize>) -> f64 {
+        let hundredths = upload.map_or(0, |index| self.hundredths(index));
         let hundredths = hundredths as i32 + 100 * self.adjustment.unwrap_or_default();
-        Some(f64::from(hundredths.max(0)) / 100.0)
+        f64::from(hundredths.max(0)) / 100.0
     }
 }
