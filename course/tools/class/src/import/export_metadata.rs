@@ -23,7 +23,7 @@ const SUBMITTY_CHECKOUT_MARKER: &str = ".submit.VCS_CHECKOUT";
 pub struct SubmissionMetadata {
     pub authors: Vec<Author>,
     pub time: Option<Timestamp>,
-    /// The times of the same authors' other submissions, which Gradescope lists but does not export.
+    /// The times of the authors' other submissions, which Gradescope lists but does not export.
     pub history: Vec<Timestamp>,
 }
 
