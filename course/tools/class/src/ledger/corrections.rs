@@ -1,8 +1,9 @@
 //! Interprets `corrections.csv`, in which the instructor overrides facts and answers questions.
 //!
 //! Each line names a student, a file or both. A non-empty cell replaces the same cell of any
-//! earlier line about that student or file. If a line has no effect, the instructor is told so.
+//! earlier line about that student or file.
 
+use crate::import::grade_book::GradeBook;
 use crate::import::matching::{AuthorClaim, Class};
 use crate::ledger::correction_values::{
     Extension, find_students, parse_days, parse_extension, parse_yes_or_no,
@@ -11,11 +12,11 @@ use crate::ledger::corrections_table::{
     CORRECTIONS_FILE, CorrectionsTable, FIRST_TRIAL_LINE, Line, NO_STUDENT,
 };
 use crate::ledger::journal::{CorrectionLineRecord, Journal};
-use crate::model::lateness::{LatePolicy, format_time};
+use crate::model::lateness::LatePolicy;
 use crate::model::submission::{LazyContents, Submission, relative_path};
 use crate::tables::reader::parse_number;
 use anyhow::{Context, Result, ensure};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use unicode_normalization::UnicodeNormalization;
 
@@ -125,13 +126,14 @@ pub struct Corrections {
     pub days_late: Vec<DaysLateCorrection>,
     pub students: HashMap<usize, StudentCorrections>,
     /// Warnings for the instructor about lines that may not do what was intended, by line number.
-    pub notices: BTreeMap<usize, Vec<String>>,
+    pub notices: BTreeSet<(usize, String)>,
 }
 
 /// The students, their uploads and the late policy, before any corrections are applied.
 #[derive(Clone, Copy)]
 pub struct ClassData<'a> {
     pub class: &'a Class<'a>,
+    pub grade_book: Option<&'a GradeBook<'a>>,
     pub submissions: &'a [Submission],
     /// The contents of each submission.
     pub contents: &'a [LazyContents],
@@ -198,11 +200,7 @@ impl Corrections {
     }
 
     fn add_notice(&mut self, line: usize, text: impl Into<String>) {
-        let notices = self.notices.entry(line).or_default();
-        let text = text.into();
-        if !notices.contains(&text) {
-            notices.push(text);
-        }
+        self.notices.insert((line, text.into()));
     }
 
     fn add(
@@ -223,8 +221,6 @@ impl Corrections {
             !needs_student || !students.is_empty(),
             "this correction needs a name in the student column"
         );
-        let is_about_upload =
-            cells.days_late.is_some() || cells.counts.is_some() || cells.owners.is_some();
         if let Some(file) = &cells.file {
             let is_legacy = seen.is_legacy && !cells.has_counts_or_owner();
             let semantics = if is_legacy {
@@ -252,24 +248,8 @@ impl Corrections {
         }
 
         let names_both = cells.students.is_some() && cells.file.is_some();
-        let names_one = cells.students.is_some() || cells.file.is_some();
         if new.comment.is_some() && students.is_empty() && !names_both {
             self.add_notice(line.number, "no student gets its comment");
-        } else if names_one
-            && !(names_both || is_about_upload || changes_grade)
-            && !cells.has_remark
-        {
-            self.add_notice(line.number, "it has no correction");
-        }
-        if let Some(Extension::Until(until)) = new.extension.as_ref().map(|one| &one.value)
-            && until.hour() == 0
-            && until.minute() == 0
-        {
-            let text = format!(
-                "the extension ends as the day starts, {}",
-                format_time(until)
-            );
-            self.add_notice(line.number, text);
         }
         for student in students {
             let old = self.students.remove(&student).unwrap_or_default();

@@ -3,13 +3,13 @@
 //! Every fact has a source that the instructor can check. If a fact that affects a grade is unknown
 //! or ambiguous, the ledger records a [`Doubt`].
 
-use crate::import::grade_book::{ExistingGrade, GradeBook, is_same_score};
+use crate::import::grade_book::{ExistingGrade, is_same_score};
 use crate::import::matching::AuthorClaim;
 use crate::ledger::attempt::{Attempt, Decision};
-use crate::ledger::attempt_rule::{AttemptRule, TestPoints};
-use crate::ledger::choice::{Choice, UploadChooser};
+use crate::ledger::attempt_rule::AttemptRule;
+use crate::ledger::choice::{Choice, ChoiceOptions, UploadChooser};
 use crate::ledger::corrections::{
-    ClassData, Corrections, DaysLateTarget, OwnerAssignment, StudentCorrections, UploadVerdict,
+    ClassData, Corrections, OwnerAssignment, StudentCorrections, UploadVerdict,
     describe_correction_line,
 };
 use crate::ledger::doubt::{Doubt, Reading};
@@ -22,9 +22,8 @@ use crate::ledger::staff_commits::Staff;
 use crate::model::lateness::{Lateness, LatenessFinding};
 use crate::model::lms;
 use crate::model::submission::Submission;
-use grade::lab::Lab;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
 /// The table of all uploads. It says who made each one, how late it is, and whether it is graded.
 #[derive(Default)]
@@ -36,17 +35,6 @@ pub struct Ledger {
     /// Warnings about lines of `corrections.csv` that have no effect, or may have an unintended
     /// one.
     pub notices: Vec<String>,
-}
-
-/// How to choose among a student's attempts.
-#[derive(Clone, Copy)]
-pub struct ChoiceOptions<'a> {
-    /// The lab whose source files are compared.
-    pub lab: Lab,
-    pub rule: Option<AttemptRule>,
-    pub points: TestPoints<'a>,
-    /// The uploads that would count if the class had not been given more time.
-    pub earlier_choices: &'a [usize],
 }
 
 /// The ledger's entries for one student.
@@ -66,8 +54,8 @@ pub struct StudentRecord {
     pub rule: Option<AttemptRule>,
     /// Whether the graded attempt was chosen because it has the most points.
     pub is_chosen_by_points: bool,
-    /// The line of `corrections.csv` in which the instructor chose the attempt to grade, if any.
-    pub instructors_choice_line: Option<usize>,
+    /// Whether the instructor chose the attempt to grade.
+    pub is_chosen_by_instructor: bool,
     /// If the student is excused, where that is recorded, such as "the grade book".
     pub excused_by: Option<String>,
     /// What has to be settled before the student can get a grade, if anything.
@@ -140,7 +128,6 @@ impl Ledger {
         students: &[usize],
         data: &ClassData<'_>,
         corrections: &Corrections,
-        grade_book: Option<&GradeBook<'_>>,
         options: ChoiceOptions<'_>,
         journal: &mut Journal,
     ) -> Ledger {
@@ -154,7 +141,7 @@ impl Ledger {
             ownership,
             staff: Staff::find(data.submissions),
         };
-        let build_record = |&student| builder.build_record(student, grade_book, journal);
+        let build_record = |&student| builder.build_record(student, journal);
         let records: Vec<StudentRecord> = students.iter().map(build_record).collect();
         Ledger {
             notices: builder.list_notices(&records),
@@ -215,13 +202,9 @@ struct LedgerBuilder<'a> {
 }
 
 impl LedgerBuilder<'_> {
-    fn build_record(
-        &self,
-        student: usize,
-        grade_book: Option<&GradeBook<'_>>,
-        journal: &mut Journal,
-    ) -> StudentRecord {
+    fn build_record(&self, student: usize, journal: &mut Journal) -> StudentRecord {
         let policy = self.data.policy;
+        let grade_book = self.data.grade_book;
         let existing_grade =
             grade_book.map_or(ExistingGrade::Empty, |book| book.existing_grade(student));
         let member = &self.data.class.members[student];
@@ -233,12 +216,7 @@ impl LedgerBuilder<'_> {
             _ => None,
         };
         let mut attempts = self.collect_attempts(student);
-        let ChoiceOptions {
-            lab,
-            rule,
-            points,
-            earlier_choices,
-        } = self.options;
+        let ChoiceOptions { lab, rule, .. } = self.options;
         rule_out_uploads_without_solution(&mut attempts, lab);
         let override_line = self.apply_account_override(student, &mut attempts);
         let instructors_choice = find_instructors_choice(&mut attempts, override_line);
@@ -253,19 +231,16 @@ impl LedgerBuilder<'_> {
         lateness_finder.set_lateness(&mut attempts, journal);
         self.staff.rule_out_late_merges(&mut attempts);
 
+        let mut options = self.options;
+        // An excused student gets feedback, but has no grade that is worth comparing.
+        if excused_by.is_some() {
+            options.rule = Some(AttemptRule::Latest);
+        }
         let chooser = UploadChooser {
             student: &member.name,
-            lab,
             policy,
-            // An excused student gets feedback, but has no grade that is worth comparing.
-            rule: if excused_by.is_some() {
-                Some(AttemptRule::Latest)
-            } else {
-                rule
-            },
-            points,
+            options,
             instructors_choice,
-            earlier_choices,
         };
         let (mut choice, mut doubt) = match chooser.choose(&mut attempts) {
             Ok(choice) => (choice, None),
@@ -280,7 +255,6 @@ impl LedgerBuilder<'_> {
                 choice.untested = chooser.find_untested_autolab_version(&attempts);
             }
         }
-        let verdict = instructors_choice.and_then(|index| attempts[index].verdict.as_ref());
         let mut record = StudentRecord {
             student,
             has_assumption: false,
@@ -290,7 +264,7 @@ impl LedgerBuilder<'_> {
             }),
             name: member.name.clone(),
             emails: member.emails.clone(),
-            instructors_choice_line: verdict.map(|verdict| verdict.line),
+            is_chosen_by_instructor: instructors_choice.is_some(),
             attempts,
             graded_index: choice.graded,
             is_chosen_by_points: choice.is_by_points,
@@ -448,64 +422,19 @@ impl LedgerBuilder<'_> {
         unowned
     }
 
-    /// Returns warnings for the instructor about `corrections.csv`, including one for each line
-    /// that has no effect on any grade.
+    /// Returns warnings for the instructor about `corrections.csv`, including those about
+    /// values that have no effect on any grade.
     fn list_notices(&self, records: &[StudentRecord]) -> Vec<String> {
         let mut notices = self.corrections.notices.clone();
-        let mut add_notice = |line: usize, text: &str| {
-            let texts = notices.entry(line).or_default();
-            if !texts.iter().any(|other| other == text) {
-                texts.push(text.to_string());
-            }
-        };
-        let attempts = || records.iter().flat_map(|record| &record.attempts);
+        let mut add_notice = |line: usize, text: &str| notices.insert((line, text.to_string()));
         let lateness_matters =
             self.data.policy.has_late_penalty || self.options.rule == Some(AttemptRule::OnTime);
-        for line in &self.corrections.days_late {
-            let is_applied = |attempt: &Attempt| {
-                attempt
-                    .corrected_days_late
-                    .as_ref()
-                    .is_some_and(|one| one.line == line.days.line)
-            };
-            let is_waiting = matches!(line.subject, DaysLateTarget::Student { student, .. }
-                if records.iter().any(|one| one.student == student && one.doubt.is_some()));
-            if !lateness_matters {
+        if !lateness_matters {
+            for line in &self.corrections.days_late {
                 add_notice(
                     line.days.line,
                     "its \"days late\" costs nothing without --late-rule",
                 );
-            } else if !is_waiting && !attempts().any(is_applied) {
-                let text = "its \"days late\" is ignored, because it fits no upload or a \
-                            later line replaces it";
-                add_notice(line.days.line, text);
-            }
-        }
-        for verdict in &self.corrections.verdicts {
-            let has_this_verdict =
-                |one: &Attempt| one.verdict.as_ref().map(|v| v.line) == Some(verdict.line);
-            let is_applied = if verdict.counts {
-                let mut choices = records.iter().map(|record| record.instructors_choice_line);
-                choices.any(|line| line == Some(verdict.line))
-            } else {
-                let mut named = verdict.file.existing_when_written.iter();
-                attempts().any(has_this_verdict) || named.any(|&id| self.claims[id].is_empty())
-            };
-            if !is_applied {
-                let text = "what it says about which upload counts is ignored, because a later \
-                            line replaces it or the upload is not the student's";
-                add_notice(verdict.line, text);
-            }
-        }
-        for line in &self.corrections.assignments {
-            let is_in_effect = |&id: &usize| {
-                let last = self.ownership.assignment(id);
-                last.is_some_and(|last| last.students == line.students)
-            };
-            if !line.file.existing_when_written.iter().any(is_in_effect)
-                && !line.file.existing_when_written.is_empty()
-            {
-                add_notice(line.line, "a later line gives its file another owner");
             }
         }
         for record in records {
@@ -529,17 +458,9 @@ impl LedgerBuilder<'_> {
                 add_notice(line, &text);
             }
         }
-        format_notices(&notices)
+        let describe = |(line, text)| format!("{}: {text}.", describe_correction_line(line));
+        notices.into_iter().map(describe).collect()
     }
-}
-
-fn format_notices(notices: &BTreeMap<usize, Vec<String>>) -> Vec<String> {
-    let mut lines = Vec::new();
-    for (&line, texts) in notices {
-        let source = describe_correction_line(line);
-        lines.extend(texts.iter().map(|text| format!("{source}: {text}.")));
-    }
-    lines
 }
 
 /// Returns the index of the attempt that the instructor most recently chose to grade. The choice

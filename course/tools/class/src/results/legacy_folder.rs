@@ -2,23 +2,21 @@
 //! This module infers the missing information from the tables in such a folder.
 
 use crate::cli::Arguments;
+use crate::import::grade_book::is_same_score;
+use crate::import::roster::Roster;
 use crate::ledger::journal::{Journal, RosterTimeRecord};
+use crate::ledger::roster_uploads::read_upload_time;
 use crate::model::submission::{Submission, read_solution, relative_path};
 use crate::results::folder::{GRADE_BOOK_FILE, LEDGER_FILE, ResultsFolder, SCORES_FILE};
 use crate::settings::Settings;
-use crate::tables::reader::{Row, cell, parse_number, parse_table};
+use crate::tables::reader::{Row, cell, parse_number};
 use crate::tables::writer::unescape_formula;
 use anyhow::{Result, ensure};
 use grade::lab::Lab;
-use std::fs;
 use std::path::Path;
 
 /// The text that marks a late penalty in `scores.csv`, as releases up to 5a1d6b8 wrote it.
 const LATE_PENALTY_PHRASE: &str = ", which costs ";
-
-/// How much a grade in the old grade book may differ from a student's points because of rounding. A
-/// larger difference shows that the grades were scaled.
-const MAX_ROUNDING_ERROR: f64 = 0.051;
 
 /// The index of the "student" column in the ledger of releases up to 1b70bc3c.
 const STUDENT_COLUMN: usize = 0;
@@ -36,8 +34,8 @@ pub fn check_legacy_options_are_repeated(
     if !results.has_grades_without_settings() {
         return Ok(());
     }
-    let scores = read_rows(results, SCORES_FILE);
-    let grade_book = read_rows(results, GRADE_BOOK_FILE);
+    let scores = results.read_rows(SCORES_FILE);
+    let grade_book = results.read_rows(GRADE_BOOK_FILE);
     let mut needs = Vec::new();
     let mut reasons = scores.iter().filter_map(|row| row.last());
     if reasons.any(|reason| reason.contains(LATE_PENALTY_PHRASE))
@@ -52,7 +50,7 @@ pub fn check_legacy_options_are_repeated(
     }
     let is_in_grade_book = |points: f64| {
         let mut numbers = grade_book.iter().flatten().filter_map(|c| parse_number(c));
-        numbers.any(|number| (number - points).abs() < MAX_ROUNDING_ERROR)
+        numbers.any(|number| is_same_score(number, points))
     };
     let mut points = scores.iter().filter_map(|row| parse_number(cell(row, 1)));
     if uses_grade_book
@@ -84,7 +82,7 @@ impl<'a> LegacyLedger<'a> {
         if !results.is_legacy_without_journal() {
             return None;
         }
-        let rows = read_rows(results, LEDGER_FILE);
+        let rows = results.read_rows(LEDGER_FILE);
         (!rows.is_empty()).then_some(LegacyLedger { results, rows })
     }
 
@@ -135,31 +133,21 @@ impl<'a> LegacyLedger<'a> {
         }
     }
 
-    /// Records in the `journal` that the roster's upload `times` were already seen in the previous
+    /// Records in the `journal` that the roster's upload times were already seen in the previous
     /// run, because the instructor may still be using the same roster file. This applies only to
     /// students who have an upload in this ledger.
-    pub fn mark_roster_times_as_seen_before(
-        &self,
-        journal: &mut Journal,
-        times: Vec<(&str, String)>,
-    ) {
-        for (student, time) in times {
+    pub fn mark_roster_times_as_seen_before(&self, journal: &mut Journal, roster: &Roster) {
+        for (index, student) in roster.students.iter().enumerate() {
             let has_upload = |row: &Row| {
-                unescape_formula(cell(row, STUDENT_COLUMN)) == student
+                unescape_formula(cell(row, STUDENT_COLUMN)) == student.name
                     && !cell(row, FILE_COLUMN).is_empty()
             };
-            if self.rows.iter().any(has_upload) {
+            if self.rows.iter().any(has_upload)
+                && let Some(time) = read_upload_time(roster, index)
+            {
                 let seen = RosterTimeRecord::new(&time, journal.run - 1, true);
-                journal.roster_times.insert(student.to_string(), seen);
+                journal.roster_times.insert(student.name.clone(), seen);
             }
         }
     }
-}
-
-/// Returns the rows of a table in the results folder, without the header.
-fn read_rows(results: &ResultsFolder, name: &str) -> Vec<Row> {
-    let bytes = fs::read(results.path.join(name)).unwrap_or_default();
-    let width = |rows: &[Row]| rows.first().map_or(0, Vec::len);
-    let table = parse_table(&bytes, width).unwrap_or_default();
-    table.rows.into_iter().skip(1).collect()
 }

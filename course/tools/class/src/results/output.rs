@@ -8,7 +8,7 @@ use crate::ledger::corrections_table::CorrectionsTable;
 use crate::ledger::records::Ledger;
 use crate::ledger::view::abbreviate_names;
 use crate::model::lateness::LatePolicy;
-use crate::results::autolab_import::{self, AutolabImport};
+use crate::results::autolab_import::AutolabImport;
 use crate::results::feedback::{build_moodle_feedback_archive, feedback_text};
 use crate::results::folder::{
     AUTOLAB_FILE, GRADE_BOOK_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, SCORES_FILE,
@@ -17,6 +17,7 @@ use crate::results::folder::{
 use crate::results::import_file::ImportFile;
 use crate::results::report::{Report, ReportInput};
 use crate::results::score_export;
+use crate::tables::writer::rows_to_csv;
 use anyhow::Result;
 use handin::Solution;
 use jiff::ZonedDateTime;
@@ -92,7 +93,7 @@ impl OutputWriter<'_> {
         let autolab_csv = match &self.autolab {
             Some(autolab) => {
                 let rows = autolab.rows(self.ledger, &grades).into_iter().flatten();
-                Some(autolab_import::rows_to_csv(rows)?).filter(|csv| !csv.is_empty())
+                Some(rows_to_csv(rows.collect(), b',')?).filter(|csv| !csv.is_empty())
             }
             None => score_export::to_autolab_csv(&grades).map(String::into_bytes),
         };
@@ -138,8 +139,9 @@ impl OutputWriter<'_> {
         Vec::from_iter(names).join(", ")
     }
 
-    /// Returns lines for the instructor if some results were not made with the `current` tests.
-    pub fn describe_outdated_results(&self, current: &TestVersion) -> Vec<String> {
+    /// Returns lines for the instructor if some results were not made with the current tests.
+    pub fn describe_outdated_results(&self) -> Vec<String> {
+        let current = &self.reviewer.stored.version;
         let is_outdated = |results: &&TestResults| {
             let mut versions = results.versions.iter();
             versions.any(|version| version.as_ref() != Some(current))
@@ -164,8 +166,7 @@ impl OutputWriter<'_> {
         ]
     }
 
-    /// Returns the grades that the course system may lack. Returns
-    /// `None` if there is no course system to import them into.
+    /// Returns the grades that the course system may lack, or `None` if there is no such system.
     pub fn build_import_file(&self, grades: &[Grade]) -> Result<Option<ImportFile>> {
         let mut students = Vec::from_iter(0..grades.len());
         // If a grade changes back, a grade book from before the last import seems to have it.
@@ -184,7 +185,7 @@ impl OutputWriter<'_> {
             let rows = students.iter().filter_map(|&student| rows[student].clone());
             return Ok(Some(ImportFile {
                 name: AUTOLAB_FILE,
-                csv: autolab_import::rows_to_csv(rows)?,
+                csv: rows_to_csv(rows.collect(), b',')?,
                 students,
             }));
         }
@@ -214,10 +215,7 @@ impl OutputWriter<'_> {
     /// system.
     fn describe_import_file(&self) -> String {
         match (&self.autolab, self.grade_book) {
-            (Some(_), _) => format!(
-                "Autolab imports {AUTOLAB_FILE}, which has a column for each problem. The run's \
-                 output lists what that file cannot express."
-            ),
+            (Some(_), _) => format!("Autolab imports {AUTOLAB_FILE}, and not {GRADE_BOOK_FILE}."),
             (None, Some(book)) => {
                 let column = book.describe_column(&self.assignment);
                 format!("In {GRADE_BOOK_FILE}, the grades are in {column}.")
@@ -268,11 +266,7 @@ impl OutputWriter<'_> {
         };
         let path = self.results.path.join(GRADE_BOOK_FILE);
         let mut lines = vec![format!("Grade book: {}", path.display())];
-        let column = book.describe_column(&self.assignment);
-        lines.push(format!("  The grades are in {column}."));
-        if self.autolab.is_some() {
-            lines.push("  It is for your records. The file for Autolab is below.".to_string());
-        }
+        lines.push(format!("  {}", self.describe_import_file()));
         lines.extend(self.scheme.describe_scale_mismatch(book));
         lines
     }

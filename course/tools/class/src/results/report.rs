@@ -3,10 +3,9 @@
 
 use crate::grading::failure_summary::{FailureCause, find_diagnosis};
 use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, Status, round};
-use crate::ledger::attempt::Decision;
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::records::Ledger;
-use crate::ledger::view::{abbreviate_names, to_terminal_lines};
+use crate::ledger::view::to_terminal_lines;
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::results::folder::feedback_file_name;
 use crate::tables::reader::Row;
@@ -14,6 +13,7 @@ use crate::tables::writer::to_aligned_text;
 use anyhow::Result;
 use grade::escape_html;
 use handin::Solution;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -106,7 +106,6 @@ impl Report {
             score_distribution(&points, scheme),
             common_failures(grades),
             grade_table(grades, scheme),
-            late_submissions(ledger),
             missing_submissions(input)?,
             identical_submissions(ledger, input.solutions),
         ];
@@ -175,7 +174,8 @@ impl Report {
             Cell::Text(text) => format!("<td>{}", escape_html(text)),
             Cell::NoWrapText(text) => format!("<td class=label>{}", escape_html(text)),
             Cell::StudentLink(name) => {
-                let url = percent_encode(&feedback_file_name(name));
+                let url =
+                    feedback_file_name(&utf8_percent_encode(name, NON_ALPHANUMERIC).to_string());
                 format!("<td><a href=\"{url}\">{}</a>", escape_html(name))
             }
             Cell::CountWithBar(count) => {
@@ -221,16 +221,7 @@ fn notes_section(input: &ReportInput<'_>) -> Section {
     let mut add = |subject: &str, note: &str| {
         rows.push(vec![Cell::Text(subject.into()), Cell::Text(note.into())])
     };
-    let mut attempts = input
-        .ledger
-        .records
-        .iter()
-        .flat_map(|record| &record.attempts);
-    if input.policy.is_zone_assumed
-        && input.policy.deadline.is_some()
-        && attempts
-            .any(|one| one.submission.time.is_some() && !one.submission.system.has_local_times)
-    {
+    if input.policy.is_zone_assumed && input.policy.deadline.is_some() {
         add(
             "The class",
             "the deadline is in this machine's zone unless you pass --time-zone",
@@ -453,42 +444,6 @@ fn needs_review_section(grades: &[Grade], resemblances: &[Option<String>]) -> Se
     }
 }
 
-fn late_submissions(ledger: &Ledger) -> Section {
-    let mut rows = Vec::new();
-    for record in &ledger.records {
-        let mut texts = Vec::new();
-        // Later commits are usually work on the next part, not late submissions.
-        let is_graded_on_time = record.graded_attempt().is_some_and(|graded| {
-            graded.submission.commit.is_some() && !graded.late_finding.lateness.is_late()
-        });
-        for attempt in record.attempts.iter().filter(|_| !is_graded_on_time) {
-            let lateness = attempt.late_finding.lateness;
-            let text = match attempt.decision {
-                Decision::TooLate => format!("{lateness}, not accepted"),
-                Decision::Counts | Decision::Undecided if lateness.is_late() => {
-                    attempt.describe_lateness()
-                }
-                _ => continue,
-            };
-            if !texts.contains(&text) {
-                texts.push(text);
-            }
-        }
-        if !texts.is_empty() {
-            rows.push(vec![
-                Cell::Text(record.name.clone()),
-                Cell::Text(abbreviate_names(&texts)),
-            ]);
-        }
-    }
-    Section {
-        title: "Late submissions",
-        columns: &["student", "how late"],
-        rows,
-        ..Section::default()
-    }
-}
-
 fn missing_submissions(input: &ReportInput<'_>) -> Result<Section> {
     let records = input
         .ledger
@@ -568,16 +523,4 @@ fn identical_submissions(ledger: &Ledger, solutions: &[Option<Solution>]) -> Sec
         rows: rows.collect(),
         ..Section::default()
     }
-}
-
-/// Encodes a file name as a relative URL.
-fn percent_encode(name: &str) -> String {
-    let encode = |byte: u8| {
-        if byte.is_ascii_alphanumeric() || b"-_.".contains(&byte) {
-            char::from(byte).to_string()
-        } else {
-            format!("%{byte:02X}")
-        }
-    };
-    name.bytes().map(encode).collect()
 }

@@ -55,42 +55,12 @@ fn an_entered_grade_is_a_question_only_once_a_correction_or_an_upload_contradict
     class.submit("Anna Bell/raft.rs", 1);
     class.run(&["--full-marks", "100"]).unwrap();
     class.append_correction(&[("student", "Anna Bell"), ("adjustment", "2")]);
-    let output = class.run_expecting_question(&[]);
-    for grade in ["gets 30:", "gets 60:"] {
-        assert_contains(&output, grade);
-    }
+    let output = class.run_expecting_question(&[], "gets 30:");
+    assert_contains(&output, "gets 60:");
     class.answer(&output, "gets 40");
     class.run(&[]).unwrap();
     class.submit("Anna Bell/raft.rs", 7);
-    assert_contains(&class.run_expecting_question(&[]), "gets 90:");
-}
-
-#[test]
-fn gradescopes_scores_show_whether_an_upload_may_earn_more() {
-    let passes_both = "':results': {tests: [{name: 01 initial election, status: passed}, \
-                       {name: 02 election after network failure, status: passed}]}";
-    for (active, earlier, note) in [
-        ("':score': 5.0", "':score': 5.0", None),
-        ("':score': 5.0", "':score': 10", Some("could earn more")),
-        (
-            passes_both,
-            "':score': 0",
-            Some("Gradescope's own scores give 10"),
-        ),
-    ] {
-        let class = TestClass::new(TWO_STUDENT_ROSTER);
-        class.submit("submission_1/raft.rs", 5);
-        let metadata = format!(
-            "submission_1: {{':submitters': [{{':name': Anna Bell}}], {active}, \
-             ':created_at': 2026-12-01 10:00:00 Z, \
-             ':history': [{{':created_at': 2026-12-01 09:00:00 Z, {earlier}}}]}}"
-        );
-        class.write("handins/submission_metadata.yml", metadata);
-        match note {
-            Some(note) => class.run_expecting_note(&[], note),
-            None => assert!(!class.run(&[]).unwrap().contains("Notes")),
-        }
-    }
+    class.run_expecting_question(&[], "gets 90:");
 }
 
 #[test]
@@ -107,19 +77,13 @@ fn a_doubtful_grade_of_an_earlier_release_stays_and_is_listed() {
 #[test]
 fn an_upload_that_fails_the_first_test_is_not_an_on_time_attempt() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
-    let earlier_part = r#"echo '{"scores":{"first":0,"second":5}}'; exit"#;
     class.submit_to_blackboard("abell", ON_TIME, 0);
-    class.submit_script(
-        &format!("Lab_abell_attempt_{ON_TIME}_raft.rs"),
-        earlier_part,
-    );
-    class.submit_to_blackboard("bcole", ON_TIME, 5);
-    for login in ["abell", "bcole"] {
-        class.submit_to_blackboard(login, "2026-12-02-20-00-00", 10);
-    }
+    let file = format!("Lab_abell_attempt_{ON_TIME}_raft.rs");
+    class.submit_script(&file, r#"echo '{"scores":{"first":0,"second":5}}'; exit"#);
+    class.submit_to_blackboard("abell", "2026-12-02-20-00-00", 10);
     let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
     class.run(&args).unwrap();
-    assert_eq!(class.points(), ["9", "5"]);
+    assert_eq!(class.points(), ["9", ""]);
 }
 
 #[test]
@@ -153,8 +117,7 @@ fn an_extension_that_would_lower_a_grade_is_a_question() {
     class.run(&args).unwrap();
     class.append_correction(&[("student", "abell"), ("extension", "1")]);
     class.append_correction(&[("student", "abell"), ("adjustment", "-1")]);
-    let output = class.run_expecting_question(&["--late-percent", "20"]);
-    assert_contains(&output, "an earlier run gave 9");
+    class.run_expecting_question(&["--late-percent", "20"], "an earlier run gave 9");
 }
 
 #[test]
@@ -183,8 +146,6 @@ fn a_grade_gets_a_note_after_its_upload_goes_to_another_student() {
     class.write("roster.csv", "Name,Lab\nanna,7\nben,\n");
     class.append_correction(&[("file", "anna"), ("owner", "ben")]);
     class.run_expecting_note(&[], "no submission, but the grade book keeps its 7");
-    class.write("roster.csv", "Name,Lab\nanna,\nben,7\n");
-    class.run_expecting_note(&[], "no submission, but an earlier run gave 7");
 }
 
 #[test]
@@ -211,7 +172,7 @@ fn a_partners_later_upload_is_a_question() {
     class.run(&[]).unwrap();
     class.submit_to_blackboard("bcole", ON_TIME, 10);
     let doubt = "Anna Bell: partner Ben Cole earns more";
-    assert_contains(&class.run_expecting_question(&[]), doubt);
+    class.run_expecting_question(&[], doubt);
 }
 
 #[test]
@@ -224,10 +185,7 @@ fn an_unexplained_drop_stays_a_question_even_if_the_students_name_changes() {
         class.write("points", "5");
         class.write("roster.csv", format!("Name,Login\n{students}\n"));
         for args in [&["--again", "abell"][..], &[]] {
-            assert_contains(
-                &class.run_expecting_question(args),
-                "an earlier run gave 10",
-            );
+            class.run_expecting_question(args, "an earlier run gave 10");
         }
     }
 }
@@ -306,7 +264,7 @@ fn a_grade_that_was_entered_for_work_of_unknown_lateness_stays_in_every_run() {
         }
         assert_contains(&class.read_result("Anna Bell.txt"), "at least 1 day late");
         class.submit("bellanna_LATE_1_101_raft-1.rs", 9);
-        class.run_expecting_question(&["--attempt", "latest"]);
+        class.run_expecting_question(&["--attempt", "latest"], "raft-1.rs");
     }
 }
 

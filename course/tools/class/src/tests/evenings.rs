@@ -10,30 +10,29 @@
 //! upload, a repeated upload and a write-up. The file to import must have the same grades. If the
 //! choice of attempts is broken on purpose, every grade that it lowers must be doubted.
 //!
-//! `EVENINGS=10000` plays more of them, and `FIRST_EVENING=SEED` sets the first seed.
+//! `EVENINGS=10000` plays more of them, and `FIRST_EVENING=SEED` sets the first seed. Add
+//! `--release` for more than a few hundred.
 
-mod downloads;
+pub mod downloads;
 mod instructor;
-mod world;
+pub mod world;
 
-use super::TestClass;
 use super::printed_questions::parse_questions;
-use crate::grading::test_results::Stage;
+use super::{TestClass, format_log};
+use crate::grader_args::parse_options;
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::choice::sabotage;
 use crate::model::lms::COURSE_SYSTEMS;
 use crate::results::folder::ResultsFolder;
 use crate::results::test_setup::TestSetup;
-use clap::{Parser, ValueEnum};
+use clap::ValueEnum;
 use downloads::Downloader;
-use grade::Options;
 use grade::lab::Lab;
 use handin::Solution;
 use instructor::Instructor;
 use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
-use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::{env, fs, thread};
@@ -74,8 +73,6 @@ struct GradingSession<'a> {
     counts: &'a mut OutcomeCounts,
     /// The options after `--`.
     grader_args: Vec<String>,
-    /// The output of all runs, for a failure message.
-    transcript: String,
     /// The questions whose answers have been pasted, so that a repeated one is skipped.
     checked_questions: BTreeSet<String>,
 }
@@ -85,7 +82,7 @@ impl Drop for GradingSession<'_> {
         if thread::panicking() {
             let corrections = fs::read_to_string(self.class.path("results/corrections.csv"));
             let ledger = fs::read_to_string(self.class.path("results/ledger.csv"));
-            println!("{}\n{:?}", self.transcript, self.teams);
+            println!("{:?}", self.teams);
             println!("{}\n{}", corrections.unwrap(), ledger.unwrap());
             println!("To repeat this: FIRST_EVENING={} EVENINGS=1", self.seed);
         }
@@ -112,7 +109,6 @@ impl GradingSession<'_> {
             class,
             teams: Team::invent_class(system, &mut rng),
             counts,
-            transcript: String::new(),
             checked_questions: BTreeSet::new(),
         };
         let policy = Policy {
@@ -304,7 +300,7 @@ impl GradingSession<'_> {
     /// Stores a result for each of the `uploads`, so that no run starts the grader.
     fn store_test_results<'u>(&self, uploads: impl Iterator<Item = &'u Upload>) {
         let args: Vec<OsString> = self.grader_args.iter().map(OsString::from).collect();
-        let options = Options::parse_from([OsString::new()].iter().chain(&args));
+        let options = parse_options(&args).unwrap();
         let results = ResultsFolder {
             path: self.class.path("results"),
         };
@@ -314,28 +310,20 @@ impl GradingSession<'_> {
         }
         let stored = setup.open_stored_results(&results, &options, FIRST_SEED, false);
         let stored = stored.unwrap();
-        let stages = Stage::list(&options).unwrap();
         for upload in uploads.filter(|upload| upload.kind == UploadKind::NewSolution) {
             let solution = Solution {
                 lab: Lab::Two,
                 files: vec![(&Lab::Two.files()[0], upload.source())],
             };
             let mut remaining = f64::from(upload.points);
-            let mut outcomes = Map::new();
-            let mut scores = Map::new();
+            let mut scores = Vec::new();
             for (test, points) in options.selected_tests().unwrap() {
-                let has_passed = points <= remaining;
-                let score = if has_passed { points } else { 0.0 };
+                let score = if points <= remaining { points } else { 0.0 };
                 remaining -= score;
-                outcomes.insert(test.problem.into(), json!({"passed": has_passed}));
-                scores.insert(test.problem.into(), json!(score));
+                scores.push((test.problem, score));
             }
-            let log = format!(
-                "{}\n{}\n",
-                json!({"Tests": outcomes}),
-                json!({"scores": scores})
-            );
-            stored.add_run(&solution, &stages, log).unwrap();
+            let log = format_log(&scores);
+            stored.add_run(&solution, &stored.plan.stages, log).unwrap();
         }
     }
 
@@ -350,7 +338,6 @@ impl GradingSession<'_> {
         all.push("--");
         all.extend(self.grader_args.iter().map(String::as_str));
         let (output, result) = self.class.run_capturing_output(&all);
-        self.transcript += &format!("$ {args:?} {rule:?}\n{output}{result:?}\n\n");
         assert!(!output.contains("Building"), "a stored result was not used");
         // An adjustment can raise a grade above Moodle's maximum, which is no question.
         let error = result.err().filter(|error| !error.contains("--full-marks"));
@@ -421,8 +408,10 @@ fn every_run_ends_with_the_true_grades_or_with_a_question() {
     }
 }
 
-/// In this evening, a student repeats an upload that was too late, and its lateness is unknown.
+/// In these evenings, a correction or an earlier worksheet had settled the original's lateness.
 #[test]
-fn a_repeated_late_upload_raises_no_question() {
-    GradingSession::simulate(4677, &mut OutcomeCounts::default());
+fn a_later_copy_in_moodle_keeps_the_grade() {
+    for seed in [348, 628] {
+        GradingSession::simulate(seed, &mut OutcomeCounts::default());
+    }
 }

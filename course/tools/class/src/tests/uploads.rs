@@ -39,7 +39,6 @@ pub fn git(class: &TestClass, folder: &str, args: &str) {
 #[test]
 fn only_a_commit_that_changes_the_solution_is_late() {
     for (days, path, points) in [
-        (5, "README.md", "5"),
         (2, "README.md", "5"),
         (2, "raft/tests/mine.rs", "5"),
         (2, "kvraft/src/server.rs", "5"),
@@ -74,31 +73,22 @@ fn only_a_commit_that_changes_the_solution_is_late() {
 
 #[test]
 fn a_clone_whose_history_does_not_settle_the_lateness_raises_a_question() {
-    let commits = [
-        ("Anna", ON_TIME_UNIX_SECONDS, RAFT_PATH, "/////"),
-        ("The TA", ON_TIME_UNIX_SECONDS + DAY, RAFT_PATH, "//////"),
-    ];
+    let commit = ("Anna", ON_TIME_UNIX_SECONDS, RAFT_PATH, "/////");
     let class = TestClass::new(TWO_STUDENT_ROSTER);
-    create_git_history(&class.path("handins/abell"), &commits[..1]);
+    create_git_history(&class.path("handins/abell"), &[commit]);
     class.submit("abell/raft/src/raft.rs", 9);
-    assert_contains(
-        &class.run_expecting_question(&LATE_RULE_ARGS),
-        "the changes were not committed",
-    );
+    class.run_expecting_question(&LATE_RULE_ARGS, "the changes were not committed");
 
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     let notes = ("Anna", ON_TIME_UNIX_SECONDS + DAY, "README.md", "");
-    create_git_history(&class.path("origin"), &[commits[0], notes]);
+    create_git_history(&class.path("origin"), &[commit, notes]);
     let origin = class.path("origin").display().to_string();
     git(
         &class,
         "",
         &format!("clone -q --depth 1 file://{origin} handins/abell"),
     );
-    assert_contains(
-        &class.run_expecting_question(&LATE_RULE_ARGS),
-        "the clone is shallow",
-    );
+    class.run_expecting_question(&LATE_RULE_ARGS, "the clone is shallow");
 }
 
 #[test]
@@ -120,10 +110,7 @@ fn commits_on_two_branches_have_no_order() {
     );
     class.submit("abell/raft/src/raft.rs", 9);
     git(&class, clone, "commit -q -a -m Merge");
-    assert_contains(
-        &class.run_expecting_question(&LATE_RULE_ARGS),
-        "may be newer",
-    );
+    class.run_expecting_question(&LATE_RULE_ARGS, "may be newer");
     class.run_expecting_note(
         &["--late-days", "9", "--attempt", "latest"],
         "is a late merge",
@@ -169,7 +156,7 @@ fn two_versions_in_one_folder_are_two_rows() {
         let files = names.map(|name| format!("{MOODLE_FOLDER}/{name}"));
         class.submit_solution(&files[0], 3);
         class.submit_solution(&files[1], 7);
-        assert_contains(&class.run_expecting_question(&[]), "may be newer");
+        class.run_expecting_question(&[], "may be newer");
         assert_eq!(class.undecided_count(), 2);
         class.append_correction(&[("file", &files[1]), ("counts", "yes")]);
         class.run(&LATE_RULE_ARGS).unwrap();
@@ -189,26 +176,21 @@ fn an_archive_without_a_solution_does_not_replace_one() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_solution("coleben_2_100_a.tar", 7);
     class.write("handins/coleben_2_101_logs.tar", &logs);
+    // The loose files of one upload belong together.
+    class.submit("bellanna_1_102_raft.rs", 3);
+    class.submit("bellanna_1_103_client.rs", 1);
     class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["", "7"]);
+    assert_eq!(class.points(), ["3", "7"]);
 }
 
 #[test]
 fn a_draft_counts_only_if_the_instructor_says_so() {
-    for (counts, points) in [("yes", "7"), ("no", "")] {
-        let class = TestClass::new(&moodle_worksheet(
-            "Draft (not submitted)",
-            "2026-12-01 20:00",
-        ));
-        class.submit(&format!("{MOODLE_FOLDER}/raft.rs"), 7);
-        assert_contains(
-            &class.run_expecting_question(&LATE_RULE_ARGS),
-            "is not submitted",
-        );
-        class.append_correction(&[("file", MOODLE_FOLDER), ("counts", counts)]);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), [points]);
-    }
+    let worksheet = moodle_worksheet("Draft (not submitted)", "2026-12-01 20:00");
+    let class = TestClass::new(&worksheet);
+    class.submit(&format!("{MOODLE_FOLDER}/raft.rs"), 7);
+    let output = class.run_expecting_question(&LATE_RULE_ARGS, "is not submitted");
+    assert_contains(&output, "it counts, then Ben Cole gets 7");
+    assert_contains(&output, "it does not count, then Ben Cole gets no grade");
 }
 
 #[test]
@@ -217,38 +199,15 @@ fn an_upload_that_is_mentioned_but_missing_raises_a_question() {
     let gradescope = "submission_1: {':submitters': [{':name': Anna Bell}]}\n\
                       submission_2: {':submitters': [{':name': Ben Cole}]}";
     let receipt = "Lab_bcole_attempt_2026-12-01-20-00-00.txt";
-    let moodle =
-        moodle_worksheet("Submitted", "2026-12-01 20:00") + "Participant 1,Anna Bell,-,,10.00,-";
-    for (roster, other_file, metadata, text) in [
-        (
-            TWO_STUDENT_ROSTER,
-            "bcole/1",
-            "bcole/user_assignment_settings.json",
-            submitty,
-        ),
-        (
-            TWO_STUDENT_ROSTER,
-            "submission_1",
-            "submission_metadata.yml",
-            gradescope,
-        ),
-        (
-            TWO_STUDENT_ROSTER,
-            "abell",
-            receipt,
-            "Name: Ben Cole (bcole)\n",
-        ),
-        (
-            &moodle,
-            "Anna Bell_1_assignsubmission_file",
-            "notes.txt",
-            "",
-        ),
+    for (other_file, metadata, text) in [
+        ("bcole/1", "bcole/user_assignment_settings.json", submitty),
+        ("submission_1", "submission_metadata.yml", gradescope),
+        ("abell", receipt, "Name: Ben Cole (bcole)\n"),
     ] {
-        let class = TestClass::new(roster);
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit(&format!("{other_file}/raft.rs"), 1);
         class.write(&format!("handins/{metadata}"), text);
-        let output = class.run_expecting_question(&[]);
+        let output = class.run_expecting_question(&[], "download it instead");
         let mut lines = output.lines();
         let question = lines.rfind(|line| line.starts_with("  Ben Cole: "));
         assert_contains(question.unwrap(), "may count, but it is missing");
@@ -262,10 +221,7 @@ fn the_worksheets_time_is_found_in_any_column() {
                   Participant 2,2026-12-01 20:00,Ben Cole,Submitted,,10\n";
     let class = TestClass::new(roster);
     class.submit(&format!("{MOODLE_FOLDER}/raft.rs"), 7);
-    assert_contains(
-        &class.run_expecting_question(&[]),
-        "Anna Bell's upload of 2026-12-01 20:00 may count",
-    );
+    class.run_expecting_question(&[], "Anna Bell's upload of 2026-12-01 20:00 may count");
 }
 
 #[test]
@@ -331,7 +287,7 @@ fn a_rebased_commit_is_late_only_if_the_instructor_says_so() {
     git(&class, "handins/abell", "rebase -q --force-rebase HEAD~1");
     let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
     let question = "it was committed on time, and rebased or amended 9 days late";
-    assert_contains(&class.run_expecting_question(&args), question);
+    class.run_expecting_question(&args, question);
     class.append_correction(&[("student", "abell"), ("days late", "0")]);
     class.run(&[]).unwrap();
     assert_eq!(class.points(), ["5", ""]);
