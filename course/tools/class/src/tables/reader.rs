@@ -2,8 +2,12 @@
 //! UTF-16, and Excel workbooks.
 
 use anyhow::{Context, Result, bail, ensure};
-use calamine::{Data, Range, Reader, SheetType, Xlsx};
+use calamine::{Data, Reader, SheetType, Xlsx, XlsxError};
+use std::collections::BTreeMap;
 use std::io::Cursor;
+
+/// The largest number of columns in an Excel sheet.
+const MAX_COLUMNS: usize = 16384;
 
 /// The first bytes of formats that this module cannot read.
 const UNSUPPORTED_FORMATS: [(&[u8], &str); 3] = [
@@ -125,25 +129,30 @@ fn parse_workbook(bytes: &[u8]) -> Result<Vec<Table>> {
     let mut tables = Vec::new();
     for sheet in workbook.sheets_metadata().to_vec() {
         if sheet.typ == SheetType::WorkSheet {
-            let cells = workbook.worksheet_range(&sheet.name).context(UNREADABLE)?;
-            tables.push(parse_sheet(&cells));
+            tables.push(parse_sheet(&mut workbook, &sheet.name).context(UNREADABLE)?);
         }
     }
     ensure!(!tables.is_empty(), UNREADABLE);
     Ok(tables)
 }
 
-fn parse_sheet(sheet: &Range<Data>) -> Table {
-    let mut table = Table {
-        separator: b',',
-        ..Table::default()
-    };
-    let (first_row, _) = sheet.start().unwrap_or_default();
-    for (line_number, cells) in (first_row as usize + 1..).zip(sheet.rows()) {
-        if cells.iter().any(|cell| *cell != Data::Empty) {
-            table.rows.push(cells.iter().map(Data::to_string).collect());
-            table.line_numbers.push(line_number);
-        }
+/// Reads a sheet cell by cell. `worksheet_range` would allocate the whole rectangle around the
+/// cells, so one stray cell in a far corner could exhaust the memory.
+fn parse_sheet(workbook: &mut Xlsx<Cursor<&[u8]>>, name: &str) -> Result<Table, XlsxError> {
+    let mut rows: BTreeMap<usize, Row> = BTreeMap::new();
+    let mut reader = workbook.worksheet_cells_reader(name)?;
+    while let Some(cell) = reader.next_cell()? {
+        let (row_index, column) = cell.get_position();
+        let row = rows.entry(row_index as usize + 1).or_default();
+        // A workbook omits empty cells.
+        let column = (column as usize).min(MAX_COLUMNS - 1);
+        row.resize(row.len().max(column), String::new());
+        row.push(Data::from(cell.get_value().clone()).to_string());
     }
-    table
+    Ok(Table {
+        line_numbers: rows.keys().copied().collect(),
+        rows: rows.into_values().collect(),
+        separator: b',',
+        has_byte_order_mark: false,
+    })
 }
