@@ -3,6 +3,7 @@
 use super::{TWO_STUDENT_ROSTER, TestClass, assert_contains};
 use crate::import::grade_book::GradeBook;
 use crate::import::roster::Roster;
+use crate::tables::reader::parse_table;
 use std::fs::File;
 use std::io::read_to_string;
 use zip::ZipArchive;
@@ -63,6 +64,18 @@ fn a_roster_is_read_as_people_save_it() {
         let error = Roster::parse(bytes).err().unwrap();
         assert_contains(&format!("{error:#}"), message);
     }
+}
+
+#[test]
+fn a_workbook_with_a_cell_in_the_far_corner_is_read() {
+    let mut workbook = rust_xlsxwriter::Workbook::new();
+    let sheet = workbook.add_worksheet();
+    sheet.write(1, 1, 12_345_678_901_f64).unwrap();
+    sheet.write(1_048_575, 16_383, "stray").unwrap();
+    let table = parse_table(&workbook.save_to_buffer().unwrap(), |_| 0).unwrap();
+    assert_eq!(table.line_numbers, [2, 1_048_576]);
+    assert_eq!(table.rows[0], ["", "12345678901"]);
+    assert_eq!(table.rows[1][16_383], "stray");
 }
 
 #[test]
