@@ -177,7 +177,7 @@ fn filter_may_match_in_another_binary_that_cargo_runs() {
         (".", "-- deep::only dies_not", 0),
         (".", "-- only_in_two only_in_three", 4),
         (".", "-p one only_in_two", 4),
-        // libtest does not know the names of Go.
+        // libtest does not accept Go-style names.
         (".", "OnlyInTwo", 4),
         ("one", "only_in_two", 4),
         ("one", "--workspace only_in_two", 0),

@@ -215,7 +215,7 @@ impl OutputWriter<'_> {
     /// system.
     fn describe_import_file(&self) -> String {
         match (&self.autolab, self.grade_book) {
-            (Some(_), _) => format!("Autolab imports {AUTOLAB_FILE}, and not {GRADE_BOOK_FILE}."),
+            (Some(_), _) => format!("{GRADE_BOOK_FILE} is for your records, and not for Autolab."),
             (None, Some(book)) => {
                 let column = book.describe_column(&self.assignment);
                 format!("In {GRADE_BOOK_FILE}, the grades are in {column}.")

@@ -17,7 +17,7 @@ pub fn run_script(context: &Context<'_>, name: &str, script: &Script) -> Result<
         match step {
             Step::EnterClone { solution } => {
                 enter_clone(context, context.repository.solution(solution)?)?;
-                // Programs are built in the real workspace, which they would take for their own.
+                // Without this, a program would use the real workspace, where its binary is.
                 let clone = context.shell.current_dir();
                 context.shell.set_var("CARGO_MANIFEST_DIR", clone);
             }

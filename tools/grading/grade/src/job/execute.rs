@@ -110,7 +110,7 @@ impl GradingJob {
 
     /// Changes the deciding runs in `queue` to real time, after the simulator could not finish
     /// `unfinished`. If that is a long test, the short ones stay simulated. Tests that measure
-    /// time always do.
+    /// time stay simulated in either case.
     fn switch_queue_to_real_time(&self, queue: &mut VecDeque<PlannedRun>, unfinished: &GradedTest) {
         for run in queue {
             let test = self.test_for_run(run);
