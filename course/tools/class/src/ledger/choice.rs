@@ -265,8 +265,15 @@ impl UploadChooser<'_> {
 
     /// Returns the first upload of the newest solution among the `candidates`.
     fn find_latest(&self, attempts: &[Attempt], candidates: &[usize]) -> Result<usize, Doubt> {
-        let newest = self.break_tie(attempts, &find_newest(attempts, candidates))?;
-        Ok(self.find_original(attempts, newest))
+        let mut originals = Vec::new();
+        for index in find_newest(attempts, candidates) {
+            self.check_is_available(attempts, index)?;
+            let original = self.find_original(attempts, index);
+            if !originals.contains(&original) {
+                originals.push(original);
+            }
+        }
+        self.break_tie(attempts, &originals)
     }
 
     /// Chooses the attempt with the most points. Only attempts that could win have to be tested.
@@ -374,9 +381,6 @@ impl UploadChooser<'_> {
     /// Chooses one of the `tied` attempts, any of which could be the newest. Returns a doubt if
     /// they could get different grades.
     fn break_tie(&self, attempts: &[Attempt], tied: &[usize]) -> Result<usize, Doubt> {
-        for &index in tied {
-            self.check_is_available(attempts, index)?;
-        }
         let mut rivals = tied.to_vec();
         if rivals.len() > 1 {
             // An archive without a solution, such as one with logs, does not compete.

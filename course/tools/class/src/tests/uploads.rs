@@ -165,6 +165,19 @@ fn two_versions_in_one_folder_are_two_rows() {
 }
 
 #[test]
+fn a_question_about_the_order_offers_the_original_instead_of_its_late_copy() {
+    let class = TestClass::new(&moodle_worksheet("Submitted", "2026-12-01 20:00"));
+    class.submit_solution(&format!("{MOODLE_FOLDER}/a.tar"), 3);
+    class.submit_solution(&format!("{MOODLE_FOLDER}/b.tar"), 7);
+    let class = class.after_listing(&LATE_RULE_ARGS);
+    let late = moodle_worksheet("Submitted - 10 hours 1 min late", "2026-12-02 10:00");
+    class.write("roster.csv", late);
+    class.submit_solution(&format!("{MOODLE_FOLDER}/copy of b.tar"), 7);
+    let output = class.run_expecting_question(&[], "/b.tar (on time) counts");
+    assert!(!output.contains("day late"), "{output}");
+}
+
+#[test]
 fn an_archive_without_a_solution_does_not_replace_one() {
     let class = TestClass::new(&moodle_worksheet("Submitted", "2026-12-01 20:00"));
     class.submit_solution(&format!("{MOODLE_FOLDER}/a.tar"), 7);
