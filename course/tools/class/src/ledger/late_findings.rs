@@ -68,9 +68,10 @@ impl LatenessFinder<'_> {
             {
                 self.apply_stated_lateness(attempt, status.stated_lateness(self.data.policy));
             }
-            self.apply_stated_lateness(attempt, self.stated_lateness_for(attempt));
+            let stated = self.stated_lateness_for(attempt, journal);
+            self.apply_stated_lateness(attempt, stated);
             if let Some(extension) = extension {
-                self.apply_extension(attempt, extension);
+                self.apply_extension(attempt, extension, stated);
             }
         }
         for replaced in attempts
@@ -293,15 +294,22 @@ impl LatenessFinder<'_> {
     }
 
     /// Returns what the course system says about the student's deadline, if that covers `attempt`.
-    fn stated_lateness_for(&self, attempt: &Attempt) -> Option<StatedLateness> {
+    /// Otherwise returns what Moodle's worksheet said about it in an earlier download, if anything.
+    fn stated_lateness_for(&self, attempt: &Attempt, journal: &Journal) -> Option<StatedLateness> {
+        if attempt.corrected_days_late.is_some() {
+            return None;
+        }
         let upload = &attempt.submission;
         let is_covered = if *upload.system == lms::MOODLE {
             upload.identity.first_run <= self.data.roster_current_until_runs[self.student]
         } else {
             [&lms::AUTOLAB, &lms::GRADESCOPE].contains(&upload.system)
         };
-        self.stated
-            .filter(|_| is_covered && attempt.corrected_days_late.is_none())
+        if is_covered && self.stated.is_some() {
+            return self.stated;
+        }
+        let earlier_status = journal.moodle_statuses.get(&attempt.serial())?;
+        earlier_status.stated_lateness(self.data.policy)
     }
 
     /// Allows for a later deadline that the course system has for this student.
@@ -337,7 +345,12 @@ impl LatenessFinder<'_> {
     }
 
     /// Subtracts the part of `extension` that the course system has not already granted.
-    fn apply_extension(&self, attempt: &mut Attempt, extension: &Corrected<Extension>) {
+    fn apply_extension(
+        &self,
+        attempt: &mut Attempt,
+        extension: &Corrected<Extension>,
+        stated: Option<StatedLateness>,
+    ) {
         let before = attempt.late_finding.lateness;
         let gives_no_time = match &extension.value {
             Extension::Days(days) => *days == 0,
@@ -350,9 +363,7 @@ impl LatenessFinder<'_> {
         // If the instructor set the days late, ignore the upload's time, which may be wrong.
         let is_corrected = attempt.corrected_days_late.is_some();
         let time = attempt.submission.time.filter(|_| !is_corrected);
-        let stated_time = self
-            .stated_lateness_for(attempt)
-            .and_then(|stated| stated.time);
+        let stated_time = stated.and_then(|stated| stated.time);
         let counts_from_due = is_corrected || stated_time.is_some();
         let (extra_days, length) = match &extension.value {
             Extension::Days(1) => (Some(1), "of 1 day".to_string()),

@@ -40,6 +40,27 @@ fn an_extension_in_both_moodle_and_a_correction_is_not_subtracted_twice() {
 }
 
 #[test]
+fn an_extension_stays_the_same_if_a_later_status_does_not_give_the_days_late() {
+    // In the first case, Moodle has the extension too.
+    for (extension, first_day, later_day, points) in [("2", 4, 9, "9"), ("2026-12-03", 2, 7, "10")]
+    {
+        let worksheet = |delay, time| moodle_worksheet(&format!("Submitted - {delay} late"), time);
+        let first_time = format!("{first_day}.12.2026 10:00");
+        let class = TestClass::new(&worksheet("10 hours 1 min", &first_time));
+        class.submit("Ben Cole_2_assignsubmission_file/raft.rs", 10);
+        class.write_corrections(format!("student,extension\nBen Cole,{extension}\n"));
+        class.run(&LATE_RULE_ARGS).unwrap();
+        assert_eq!(class.points(), [points]);
+
+        let later_time = format!("{later_day}.12.2026 00:01");
+        class.write("roster.csv", worksheet("5 days", &later_time));
+        class.submit("Ben Cole_2_assignsubmission_file/write-up.pdf", 1);
+        class.run(&[]).unwrap();
+        assert_eq!(class.points(), [points]);
+    }
+}
+
+#[test]
 fn a_maximum_that_is_not_full_marks_fails_the_run_until_a_scale_is_chosen() {
     let class = TestClass::new("Name,Lab 2A [Total Pts: 100 Score] |42\nanna,\n");
     class.submit("anna/raft.rs", 8);
