@@ -135,13 +135,15 @@ impl UploadChooser<'_> {
             other.upload_id != chosen.upload_id && is_available
         });
         rivals.retain(|&rival| self.is_accepted(attempts, rival));
-        let is_new = |other: &&Attempt| {
+        let is_new = |&rival: &usize| {
+            let other = &attempts[rival];
             let is_assigned_later = other.assigned_on_line > Some(verdict.line)
                 && other.submission.account != chosen.submission.account;
             let seen_run = verdict.file.written_after_run;
             is_assigned_later || is_new_since(attempts, other, seen_run, self.options.lab)
         };
-        if let Some(new) = rivals.iter().map(|&rival| &attempts[rival]).find(is_new) {
+        if let Some(rival) = rivals.into_iter().find(is_new) {
+            let new = &attempts[self.find_original(attempts, rival)];
             let fact = format!("{line} chose {}, but {} is new", chosen.file, new.file);
             return Err(Doubt::about_which_counts(fact, [chosen, new]));
         }

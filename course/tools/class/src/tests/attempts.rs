@@ -35,6 +35,20 @@ fn a_copy_of_an_upload_that_was_too_late_does_not_reopen_a_choice() {
 }
 
 #[test]
+fn a_question_about_a_new_upload_offers_the_original_instead_of_its_late_copy() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit_to_blackboard("abell", "2026-12-01-08-00-00", 3);
+    let class = class.after_listing(&LATE_RULE_ARGS);
+    let chosen = &class.counted_files()[0];
+    class.append_correction(&[("file", chosen), ("counts", "yes")]);
+    class.run(&[]).unwrap();
+
+    class.submit_to_blackboard("abell", ON_TIME, 10);
+    class.submit_to_blackboard("abell", "2026-12-02-08-00-00", 10);
+    class.run_expecting_question(&[], "(on time) counts, then Anna Bell gets 10:");
+}
+
+#[test]
 fn a_changed_roster_and_a_file_by_email_leave_the_others_alone() {
     let class = TestClass::new("Name,Login\nAnna Bell,abell\nBen Cole,bcole\nCara Dunn,cdunn\n");
     class.submit("bellanna_1_100_raft.rs", 7);
