@@ -6,6 +6,7 @@
 //! | `pool.rs` | [`go()`] and the thread pool |
 //! | `task_name.rs` | the names of the tasks that run on the pool |
 //! | `owner.rs` | how a test finds the server of a task with any other name |
+//! | `thread_tag.rs` | how a test finds the tasks of a crashed server |
 //! | `oneshot.rs` | a fast one-slot channel (optional reading) |
 //! | `timer.rs` | a network's timer thread |
 //! | `thread_limits/` | why a thread could not start (optional reading) |
@@ -15,6 +16,7 @@ mod owner;
 mod pool;
 mod task_name;
 pub(crate) mod thread_limits;
+pub(crate) mod thread_tag;
 pub(crate) mod timer;
 
 pub(crate) use oneshot::Oneshot;
@@ -22,3 +24,4 @@ pub use owner::set_owner_finder;
 pub use pool::{Running, current_task, go, idle_threads, running, thread_census};
 pub(crate) use pool::{Worker, run_or_exit, spawn_handler};
 pub use task_name::TaskName;
+pub use thread_tag::set_thread_tag_functions;

@@ -5,7 +5,7 @@
 //!
 //! Lock order: the timer's queue comes before any lock that [`PendingOperation::needs_polling`] or
 //! [`PendingOperation::should_abort`] takes. The queue is unlocked while an event is handled or an
-//! operation is aborted.
+//! operation is aborted. An operation may be dropped while the queue is locked.
 
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::cmp::{Ordering, Reverse};
@@ -30,8 +30,12 @@ pub(crate) trait PendingOperation {
     /// Returns whether the operation can no longer succeed. The timer calls this on each poll.
     fn should_abort(&self) -> bool;
 
-    /// Fails the operation. It must not block.
+    /// Fails the operation. It runs on the timer thread and must not block.
     fn abort(&self);
+
+    /// Fails an operation that came after the timer had stopped. It runs on the thread that
+    /// submitted the operation.
+    fn reject(&self);
 }
 
 /// A queue of delayed events and periodic polls, served by the thread that calls [`Timer::run`].
@@ -88,13 +92,13 @@ impl<P: PendingOperation> Timer<P> {
         }
     }
 
-    /// Delivers `event` to `operation` after `delay`. If the timer has stopped, aborts the
+    /// Delivers `event` to `operation` after `delay`. If the timer has stopped, rejects the
     /// operation instead.
     pub(crate) fn schedule(&self, delay: Duration, operation: Arc<P>, event: P::Event) {
         let mut queue = self.queue.lock();
         if queue.is_stopped {
             drop(queue);
-            operation.abort();
+            operation.reject();
             return;
         }
         let due = Instant::now() + delay;
@@ -110,12 +114,12 @@ impl<P: PendingOperation> Timer<P> {
     }
 
     /// Polls `operation` periodically for as long as it needs polling. If the timer has stopped,
-    /// aborts the operation instead and returns `false`.
+    /// rejects the operation instead and returns `false`.
     pub(crate) fn start_polling(&self, operation: &Arc<P>) -> bool {
         let mut queue = self.queue.lock();
         if queue.is_stopped {
             drop(queue);
-            operation.abort();
+            operation.reject();
             return false;
         }
         let due = Instant::now() + P::POLL_INTERVAL;
@@ -134,20 +138,10 @@ impl<P: PendingOperation> Timer<P> {
         }
     }
 
-    /// Aborts all pending operations and makes [`Timer::run`] return.
+    /// Makes [`Timer::run`] abort all pending operations and return.
     pub(crate) fn stop(&self) {
-        let mut queue = self.queue.lock();
-        queue.is_stopped = true;
-        let events = std::mem::take(&mut queue.events);
-        let polls = std::mem::take(&mut queue.polls);
-        drop(queue);
+        self.queue.lock().is_stopped = true;
         self.wakeup.notify_one();
-        for Reverse(scheduled) in events {
-            scheduled.operation.abort();
-        }
-        for poll in polls {
-            poll.operation.abort();
-        }
     }
 
     /// Runs events and polls as they become due, until the timer is stopped.
@@ -169,6 +163,16 @@ impl<P: PendingOperation> Timer<P> {
                 PollOutcome::Rescheduled => {}
                 PollOutcome::NothingDue => self.sleep_until_due(&mut queue),
             }
+        }
+
+        let events = std::mem::take(&mut queue.events);
+        let polls = std::mem::take(&mut queue.polls);
+        drop(queue);
+        for Reverse(scheduled) in events {
+            scheduled.operation.abort();
+        }
+        for poll in polls {
+            poll.operation.abort();
         }
     }
 

@@ -20,6 +20,8 @@ pub(crate) struct Thread {
     /// The backtraces that the `wakeups` module has collected for this thread, if it wants them.
     pub(crate) wakeup_backtraces: Mutex<Option<Vec<Vec<usize>>>>,
     kernel_id: AtomicI32,
+    /// See [`crate::set_thread_tag`].
+    tag: AtomicUsize,
 }
 
 /// A thread's description and unsymbolized backtrace, which the thread captures itself.
@@ -83,6 +85,7 @@ impl Thread {
             captured_backtrace: Mutex::new(None),
             wakeup_backtraces: Mutex::new(None),
             kernel_id: AtomicI32::new(0),
+            tag: AtomicUsize::new(0),
         }))
     }
 
@@ -111,6 +114,14 @@ impl Thread {
     /// Returns the ID of the kernel thread that this thread runs on.
     pub(crate) fn kernel_id(&self) -> libc::pid_t {
         self.kernel_id.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn tag(&self) -> usize {
+        self.tag.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_tag(&self, tag: usize) {
+        self.tag.store(tag, Ordering::Relaxed);
     }
 }
 

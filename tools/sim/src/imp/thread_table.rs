@@ -94,6 +94,12 @@ impl ThreadEntry {
         )
     }
 
+    /// Returns how long the thread has been waiting at the time `now`, if its wait has a timeout.
+    pub(crate) fn time_in_timed_wait(&self, now: u64) -> Option<Duration> {
+        let is_in_timed_wait = self.is_blocked() && self.deadline.is_some();
+        is_in_timed_wait.then(|| Duration::from_nanos(now - self.blocked_since))
+    }
+
     /// Returns true until the thread has exited.
     pub(crate) fn is_alive(&self) -> bool {
         self.state != ThreadState::Exited

@@ -60,6 +60,7 @@ pub(crate) fn begin_spawn(me: &Thread, stack_size: usize) -> (&'static Thread, S
     let registered = with_simulation(|sim| {
         let stack = sim.stacks.allocate(stack_size)?;
         let thread = sim.add_thread(ThreadState::Ready);
+        thread.set_tag(me.tag());
         // As on Linux, a new thread inherits its parent's name.
         let name = sim.threads.get(me.id).name.clone();
         let entry = sim.threads.get_mut(thread.id);

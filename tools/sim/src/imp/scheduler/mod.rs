@@ -19,6 +19,7 @@ pub(super) mod stall_hook;
 pub(super) mod step_limit;
 mod switching;
 pub(super) mod syscalls;
+pub(super) mod tags;
 #[cfg(test)]
 mod tests;
 pub(super) mod tracing;

@@ -1,0 +1,43 @@
+//! Passes a thread's tag on to the tasks that it starts.
+//!
+//! The simulator gives each thread a tag, which is a number that new threads inherit. A test uses
+//! it to find the threads of a crashed server. Pool threads are reused, so each task has to carry
+//! its tag.
+
+use std::sync::OnceLock;
+
+/// The tag of an idle pool thread, and of every thread outside a simulation.
+pub(super) const UNTAGGED: usize = 0;
+
+/// The functions that read and write the current thread's tag.
+struct TagFunctions {
+    get: fn() -> usize,
+    set: fn(usize),
+}
+
+static TAG_FUNCTIONS: OnceLock<TagFunctions> = OnceLock::new();
+
+/// Installs the functions that read and write the current thread's tag. They must not block. Only
+/// the first call has an effect.
+#[doc(hidden)]
+pub fn set_thread_tag_functions(get: fn() -> usize, set: fn(usize)) {
+    TAG_FUNCTIONS.get_or_init(|| TagFunctions { get, set });
+}
+
+/// Returns the current thread's tag.
+///
+/// This must not be inlined. In a crate that is instrumented for the simulator, reading the
+/// functions would become a preemption point.
+#[inline(never)]
+pub(crate) fn current() -> usize {
+    match TAG_FUNCTIONS.get() {
+        Some(functions) => (functions.get)(),
+        None => UNTAGGED,
+    }
+}
+
+pub(super) fn set(tag: usize) {
+    if let Some(functions) = TAG_FUNCTIONS.get() {
+        (functions.set)(tag);
+    }
+}

@@ -1,0 +1,38 @@
+//! Thread tags, with which a test finds all the threads that descend from one thread.
+
+use super::simulation::with_simulation;
+use crate::imp::thread::{current_in_any_mode, is_simulated};
+use std::time::Duration;
+
+/// Returns the calling thread's tag. It is 0 at first, and always outside a simulation.
+pub fn thread_tag() -> usize {
+    current_in_any_mode().map_or(0, |me| me.tag())
+}
+
+/// Sets the calling thread's tag, which the threads that it spawns from now on inherit. This does
+/// not affect the run.
+pub fn set_thread_tag(tag: usize) {
+    if let Some(me) = current_in_any_mode() {
+        me.set_tag(tag);
+    }
+}
+
+/// Returns the IDs of selected threads that are sleeping, or are blocked with a timeout.
+///
+/// `is_selected` receives each such thread's tag, and how long it has been waiting.
+pub fn find_timed_waiters(is_selected: impl Fn(usize, Duration) -> bool) -> Vec<usize> {
+    if !is_simulated() {
+        return Vec::new();
+    }
+    with_simulation(|sim| {
+        let mut ids = Vec::new();
+        for entry in sim.threads.iter() {
+            if let Some(waited) = entry.time_in_timed_wait(sim.clock.now())
+                && is_selected(entry.thread.tag(), waited)
+            {
+                ids.push(entry.thread.id);
+            }
+        }
+        ids
+    })
+}
