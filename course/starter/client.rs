@@ -11,6 +11,9 @@ use crate::common::{GetArgs, GetReply, PutAppendArgs, PutAppendReply, PutOrAppen
 use labrpc::ClientEnd;
 
 /// A client of the service. It runs one operation at a time.
+///
+/// It must be `Send`, because the tests move it to other threads. If you implement `Drop`, do not
+/// wait there for a reply, because the servers may be gone.
 pub struct Clerk {
     servers: Vec<ClientEnd>,
     // Your data here.
@@ -18,6 +21,8 @@ pub struct Clerk {
 
 /// Creates a clerk that reaches the servers through these endpoints, which may be in any order (Go:
 /// `MakeClerk`).
+///
+/// This must return without waiting for a reply, because no majority may be reachable yet.
 pub fn make_clerk(servers: Vec<ClientEnd>) -> Clerk {
     // Your code here.
     Clerk { servers }

@@ -82,7 +82,7 @@ pub struct Raft {
 }
 
 impl Raft {
-    /// Starts a server and returns immediately.
+    /// Starts a server and returns immediately. The other servers cannot be reached yet.
     ///
     /// `peers` holds the endpoints of all servers, in the same order on every server, and
     /// `peers[me]` is this server's own. The server restores its state from `persister`, if there
@@ -137,6 +137,9 @@ impl Raft {
     }
 
     /// Returns the current term and whether this server thinks it is the leader.
+    ///
+    /// The tests call this often, so it must return quickly. Like `start`, it may still be called
+    /// after `kill`.
     pub fn get_state(&self) -> (u64, bool) {
         let state = self.state.lock();
         // Your code here (2A).
@@ -158,6 +161,9 @@ impl Raft {
     }
 
     /// Stops this server and its threads.
+    ///
+    /// The tests call this on a thread of its own, so it may wait for the other threads, and so may
+    /// a `Drop`. Do not hold `state` meanwhile, because a pending RPC can take seconds to fail.
     pub fn kill(&self) {
         self.killed.store(true, Ordering::SeqCst);
         *self.apply_ch.lock() = None;

@@ -85,7 +85,8 @@ impl KVServer {
         self.rf.clone()
     }
 
-    /// Stops this server, its Raft server and all their threads.
+    /// Stops this server, its Raft server and all their threads. Like `Raft::kill`, it may wait
+    /// for them.
     pub fn kill(&self) {
         self.rf.kill();
         self.killed.store(true, Ordering::SeqCst);

@@ -75,3 +75,18 @@ use {crossbeam_channel as _, labgob as _, log as _, parking_lot as _, rand as _,
 
 pub use client::{Clerk, make_clerk};
 pub use server::{KVServer, start_kv_server};
+
+/// Gives one clear error if [`Clerk`] is not `Send`, instead of one for each test that needs it.
+#[diagnostic::on_unimplemented(
+    message = "`Clerk` must be `Send`, because the tests move clerks to other threads",
+    label = "a field of `Clerk` in kvraft/src/client.rs is not `Send`",
+    note = "use `Arc` instead of `Rc`, and call `rand::rng()` each time instead of storing it"
+)]
+trait MovesBetweenThreads {}
+
+#[diagnostic::do_not_recommend]
+impl<T: Send> MovesBetweenThreads for T {}
+
+const fn require_send<T: MovesBetweenThreads>() {}
+
+const _: () = require_send::<Clerk>();

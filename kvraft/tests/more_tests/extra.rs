@@ -21,8 +21,10 @@ use std::time::{Duration, Instant};
 pub fn test_append_outlives_its_leader_extra() {
     let cfg = make_config(5, false, None);
     let mut ck = cfg.make_client(&cfg.all());
+    let mut client = cfg.make_client(&cfg.all());
     cfg.begin("Test (extra): an append that outlives its leader happens once");
-    ck.put("k", "");
+    // A clerk may open a session with its first request, so the append must not be the first.
+    client.put("k", "");
 
     // With three followers down, the leader adds the append to its log but cannot commit it.
     let leader = wait_for_leader(&cfg);
@@ -30,8 +32,8 @@ pub fn test_append_outlives_its_leader_extra() {
     for i in [a, b, c] {
         cfg.shutdown_server(i);
     }
-    let mut client = cfg.make_client(&[leader, successor]);
     let number = client.number;
+    cfg.disconnect_client(number, &[a, b, c]);
     let append = harness::spawn_client(format!("client {number}"), move || {
         client.append("k", &nth(0, 0))
     });

@@ -47,7 +47,9 @@ impl NodeDriver for KvServers {
         disk: Arc<Persister>,
         _incarnation: Incarnation,
     ) -> Arc<KVServer> {
-        start_kv_server(ends, i, disk, self.maxraftstate)
+        harness::call_solution("start_kv_server", || {
+            start_kv_server(ends, i, disk, self.maxraftstate)
+        })
     }
 
     fn services(server: &Arc<KVServer>) -> Server {
@@ -63,5 +65,9 @@ impl NodeDriver for KvServers {
 
     fn kill(&self, server: &Arc<KVServer>) {
         server.kill();
+    }
+
+    fn is_shared(server: &Arc<KVServer>) -> bool {
+        Arc::strong_count(server) > 1
     }
 }

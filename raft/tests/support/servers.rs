@@ -136,7 +136,7 @@ impl NodeDriver for Rafts {
                 service,
             });
         });
-        let raft = Raft::make(ends, i, disk, apply_ch);
+        let raft = harness::call_solution("Raft::make", || Raft::make(ends, i, disk, apply_ch));
         if let Some(cell) = raft_cell {
             cell.get_or_init(|| Arc::downgrade(&raft));
         }
@@ -164,6 +164,10 @@ impl NodeDriver for Rafts {
         if let Ok(channel) = server.stopped.recv() {
             let _ = self.killed.send(channel);
         }
+    }
+
+    fn is_shared(server: &Running) -> bool {
+        Arc::strong_count(&server.raft) > 1
     }
 }
 

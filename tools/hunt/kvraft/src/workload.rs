@@ -176,7 +176,7 @@ impl RecordedClient {
         cluster.set_client_links(number, 0..cluster.n, true);
         RecordedClient {
             name,
-            clerk: make_clerk(endpoints),
+            clerk: harness::call_solution("make_clerk", || make_clerk(endpoints)),
         }
     }
 

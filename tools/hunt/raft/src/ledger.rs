@@ -234,7 +234,8 @@ impl Ledger {
         command: Command,
     ) -> Option<Started> {
         let (running, incarnation) = cluster.running_server::<Rafts>(server)?;
-        let (index, term, is_leader) = on_server(server, || running.raft.start(&command));
+        let start = || harness::call_solution("start", || running.raft.start(&command));
+        let (index, term, is_leader) = on_server(server, start);
         if !is_leader || !incarnation.is_alive() {
             return None;
         }

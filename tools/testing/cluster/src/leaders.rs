@@ -20,7 +20,7 @@ impl AnyCluster {
         let weak_cluster = self.weak_self.clone();
         harness::set_state_probe(move |i| {
             let cluster = weak_cluster.upgrade()?;
-            let server = cluster.nodes.lock()[i].server.clone()?;
+            let (server, _) = cluster.erased_server(i)?;
             Some(cluster.driver.state(&server))
         });
     }
@@ -35,7 +35,7 @@ impl AnyCluster {
             .map(|node| node.server.clone())
             .collect();
         servers.iter().position(|server| match server {
-            Some(server) => matches!(self.driver.state(server), (_, true)),
+            Some(server) => matches!(self.driver.state(&server.handle), (_, true)),
             None => false,
         })
     }

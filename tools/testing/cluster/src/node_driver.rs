@@ -50,8 +50,15 @@ pub trait NodeDriver: Send + Sync + 'static {
     /// Returns the server's term and whether it believes that it is the leader.
     fn state(server: &Self::Server) -> (u64, bool);
 
-    /// Tells the threads of a crashed server to exit.
+    /// Tells the threads of a crashed server to exit. This runs on a thread of its own, and may
+    /// block.
     fn kill(&self, server: &Self::Server);
+
+    /// Returns whether anything besides this handle keeps the server from being dropped. The
+    /// default implementation returns false.
+    fn is_shared(_server: &Self::Server) -> bool {
+        false
+    }
 }
 
 /// The number of bytes on a server's disk.
@@ -108,6 +115,7 @@ pub(crate) trait AnyNodeDriver: Send + Sync {
     fn services(&self, server: &ErasedHandle) -> Server;
     fn state(&self, server: &ErasedHandle) -> (u64, bool);
     fn kill(&self, server: &ErasedHandle);
+    fn is_shared(&self, server: &ErasedHandle) -> bool;
 }
 
 impl<D: NodeDriver> AnyNodeDriver for D {
@@ -147,11 +155,15 @@ impl<D: NodeDriver> AnyNodeDriver for D {
     }
 
     fn state(&self, server: &ErasedHandle) -> (u64, bool) {
-        D::state(downcast_ref(server))
+        harness::call_solution("get_state", || D::state(downcast_ref(server)))
     }
 
     fn kill(&self, server: &ErasedHandle) {
         NodeDriver::kill(self, downcast_ref(server));
+    }
+
+    fn is_shared(&self, server: &ErasedHandle) -> bool {
+        D::is_shared(downcast_ref(server))
     }
 }
 

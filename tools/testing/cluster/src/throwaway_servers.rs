@@ -6,40 +6,39 @@
 use crate::cluster::AnyCluster;
 use crate::disk_copies::DiskCopy;
 use crate::node_driver::{ErasedHandle, Incarnation, SaveHook};
+use crate::shutdown::ServerInstance;
 use labrpc::{ClientEnd, Server};
-use record::on_server;
 use std::sync::Arc;
 
 /// A server that was started from a [`DiskCopy`] and is not part of the network. Dropping it kills
 /// it.
 pub struct ThrowawayServer<'a> {
     cluster: &'a AnyCluster,
-    number: usize,
-    server: ErasedHandle,
+    server: ServerInstance,
 }
 
 impl ThrowawayServer<'_> {
     /// Returns the server's current term.
     pub fn term(&self) -> u64 {
-        let (term, _) = self.cluster.driver.state(&self.server);
+        let (term, _) = self.cluster.driver.state(&self.server.handle);
         term
     }
 
     /// Whether the server believes that it is the leader.
     pub fn is_leader(&self) -> bool {
-        let (_, is_leader) = self.cluster.driver.state(&self.server);
+        let (_, is_leader) = self.cluster.driver.state(&self.server.handle);
         is_leader
     }
 
     /// Returns the server's RPC handlers.
     pub fn services(&self) -> Server {
-        self.cluster.driver.services(&self.server)
+        self.cluster.driver.services(&self.server.handle)
     }
 }
 
 impl Drop for ThrowawayServer<'_> {
     fn drop(&mut self) {
-        self.cluster.kill_server(self.number, &self.server);
+        self.cluster.kill_servers(vec![self.server.clone()]);
     }
 }
 
@@ -64,13 +63,9 @@ impl AnyCluster {
     ) -> Option<ThrowawayServer<'_>> {
         let disk = self.driver.copy_disk(copy.disk.as_ref()?);
         // The default incarnation has already ended, so the driver ignores what the server applies.
-        let server = on_server(copy.server, || {
-            self.driver
-                .start(copy.server, peers, disk, Incarnation::default())
-        });
+        let server = self.start_instance(copy.server, peers, disk, Incarnation::default());
         Some(ThrowawayServer {
             cluster: self,
-            number: copy.server,
             server,
         })
     }

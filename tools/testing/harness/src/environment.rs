@@ -159,7 +159,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_STRICT",
-        meaning: "Fails a test that leaks threads. The extra tests always do this.",
+        meaning: "Fails a test that leaks threads.",
         values: "1",
         default: "print a warning",
         is_for_simulations: false,

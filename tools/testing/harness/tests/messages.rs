@@ -38,6 +38,7 @@ fn simulate(binary: &SampleBinaryCopy, test: &str) -> RunOutput {
     command.args(["--exact", test]);
     command.env("LAB_SIM", "1");
     command.env("LAB_SEED", SEED.to_string());
+    command.env("LAB_STRICT", "1");
     let output = capture_output(&mut command);
     output.assert_failed_with(&[]);
     output

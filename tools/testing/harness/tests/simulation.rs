@@ -344,7 +344,7 @@ fn only_the_newest_html_reports_of_each_test_are_kept() {
     simulate_with_command(
         binary.command(),
         "leaves_a_thread_extra",
-        &[("LAB_SEED", "1")],
+        &[("LAB_SEED", "1"), ("LAB_STRICT", "1")],
     );
     for seed in ["11", "12", "13", "21", "22", "23"] {
         simulate_with_command(binary.command(), "panics", &[("LAB_SEED", seed)]);

@@ -28,7 +28,6 @@ pub struct ThreadStats {
     /// The largest number of threads that existed at one time.
     pub peak: usize,
     /// The most common task names at the busiest moment, each preceded by its thread count.
-    /// Threads started with `std::thread` have no task name and are not included.
     pub busy: Vec<String>,
 }
 

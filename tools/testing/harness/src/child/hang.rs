@@ -10,7 +10,7 @@ mod wait_graph;
 use super::thread_groups::{self, ThreadEntry, ThreadGroup};
 use super::thread_list::{self, ThreadInfo};
 use super::wait_reason::WaitReason;
-use super::{ipc, source_files};
+use super::{ipc, solution_calls, source_files};
 use labrpc::TaskName;
 use pending_rpc::oldest_pending_rpc;
 use report::Diagnosis;
@@ -21,7 +21,7 @@ use wait_graph::{Node, WaitGraph, wait_reason};
 /// The number of thread groups that the terminal shows for a hang without a diagnosis.
 const MAX_SHOWN_GROUPS: usize = 4;
 
-/// A simulated thread that has waited this long for a lock counts as stuck. The hunt's stalls and
+/// A thread that has waited this long for a lock or in a call counts as stuck. The hunt's stalls and
 /// message delays are shorter.
 const MIN_STUCK_TIME: Duration = Duration::from_secs(3);
 
@@ -58,6 +58,7 @@ enum ThreadDumpPriority {
 pub(super) fn analyze_hang() -> HangReport {
     // List the operations first, because collecting the threads' backtraces takes a while.
     let operations = report::format_operations();
+    let stuck_call = solution_calls::describe_stuck_call(MIN_STUCK_TIME).unwrap_or_default();
     // Without a simulator, the dump's threads are all that is known.
     let stuck =
         sim::is_simulated().then(|| sim::unsimulated(|| snapshot::stuck_threads(Duration::ZERO)));
@@ -69,13 +70,13 @@ pub(super) fn analyze_hang() -> HangReport {
     let dump = format_thread_dump(&WaitGraph::new(&groups, |_| None));
     if let Some(diagnosis) = findings::diagnose(&graph) {
         return HangReport {
-            shown: diagnosis.to_string(),
+            shown: format!("{stuck_call}{diagnosis}"),
             appendix: format!("{progress}{dump}{operations}"),
         };
     }
     let mut operations = operations.split_inclusive('\n');
     let mut threads = dump.split_inclusive('\n');
-    let mut shown = progress;
+    let mut shown = stuck_call + &progress;
     shown.extend(operations.next());
     shown.extend(threads.by_ref().take(MAX_SHOWN_GROUPS));
     HangReport {

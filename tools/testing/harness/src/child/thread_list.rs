@@ -1,6 +1,6 @@
 //! Lists the threads of this process, using the simulator or `/proc`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// labrpc names each thread in its pool with this prefix and a worker number.
 pub(super) const POOL_THREAD_PREFIX: &str = "labrpc-";
@@ -59,4 +59,13 @@ pub(super) fn pool_thread_ids(threads: &[ThreadInfo]) -> BTreeMap<usize, usize> 
         }
     }
     ids
+}
+
+/// Returns the threads that are not workers of labrpc's pool. `threads` must be oldest first.
+pub(super) fn threads_outside_pool(threads: &[ThreadInfo]) -> Vec<&ThreadInfo> {
+    let pool: BTreeSet<usize> = pool_thread_ids(threads).into_values().collect();
+    threads
+        .iter()
+        .filter(|thread| !pool.contains(&thread.id))
+        .collect()
 }

@@ -25,13 +25,16 @@ pub struct Design {
     pub wire_format: &'static str,
     /// Whether each RPC has a thread that waits for the reply and handles it.
     pub has_thread_per_rpc: bool,
+    /// Whether the closure of `go_to` takes the lock and handles the reply itself.
+    pub handles_replies_in_closure: bool,
     /// Whether the main loop and the applier sleep between ticks instead of being woken.
     pub polls: bool,
     pub tick_ms: u64,
     /// Whether `get_state` returns term 0 until the main loop's first tick.
     pub publishes_state_late: bool,
-    /// Whether `kill` does nothing. The extra tests forbid this, so no seed selects it.
-    pub ignores_kill: bool,
+    pub kill: Kill,
+    /// Whether dropping the server stops its threads and joins them.
+    pub joins_when_dropped: bool,
 
     // Elections.
     pub heartbeat_ms: u64,
@@ -121,6 +124,19 @@ pub struct Design {
     pub clerk_timeout_ms: Option<u64>,
 }
 
+/// What `kill` does.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Kill {
+    /// Nothing, as in most solutions of the Go lab.
+    Empty,
+    /// It tells the threads to exit.
+    Signals,
+    /// It also joins them, including those that wait for a reply.
+    Joins,
+    /// It tells the threads to exit, and then blocks forever.
+    NeverReturns,
+}
+
 /// Whether a new leader starts its term with an entry that has no command (section 8).
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum BlankEntry {
@@ -161,10 +177,12 @@ impl Design {
     pub const MODEL: Design = Design {
         wire_format: "figure-2",
         has_thread_per_rpc: false,
+        handles_replies_in_closure: false,
         polls: false,
         tick_ms: 10,
         publishes_state_late: false,
-        ignores_kill: false,
+        kill: Kill::Signals,
+        joins_when_dropped: false,
         heartbeat_ms: 100,
         min_timeout_ms: 400,
         max_timeout_ms: 800,
@@ -226,9 +244,19 @@ impl Design {
                 "one-service-rpc",
             ]),
             has_thread_per_rpc: random_ratio(1, 3),
+            handles_replies_in_closure: random_ratio(1, 4),
             polls: random_ratio(1, 3),
             tick_ms: pick(&[5, 10, 10]),
             publishes_state_late: random(),
+            kill: pick(&[
+                Kill::Empty,
+                Kill::Signals,
+                Kill::Signals,
+                Kill::Joins,
+                Kill::Joins,
+                Kill::NeverReturns,
+            ]),
+            joins_when_dropped: random_ratio(1, 3),
             heartbeat_ms,
             min_timeout_ms,
             max_timeout_ms: min_timeout_ms * pick(&[130, 150, 200]) / 100,

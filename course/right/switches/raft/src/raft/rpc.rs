@@ -1,4 +1,4 @@
-//! The RPCs, and the two ways of sending them. The adapters in `wire` translate the paper's three
+//! The RPCs, and the three ways of sending them. The adapters in `wire` translate the paper's three
 //! RPCs to other formats, so their fields are those of `right/frozen`.
 
 use super::design::DESIGN;
@@ -131,11 +131,18 @@ impl Raft {
     ) {
         let wrap: WrapReply<A::Reply> =
             Box::new(|reply| Box::new(|rf| on_reply(rf, &mut rf.state.lock(), reply)));
+        let rf = self.clone();
+        if DESIGN.handles_replies_in_closure {
+            let handle_now: WrapReply<A::Reply> = Box::new(move |reply| {
+                wrap(reply)(&rf);
+                Box::new(|_| {})
+            });
+            return args.go_to(&self.peers[peer], &self.finished_calls, handle_now);
+        }
         if !DESIGN.has_thread_per_rpc {
             return args.go_to(&self.peers[peer], &self.finished_calls, wrap);
         }
-        let rf = self.clone();
-        labrpc::go(format!("server {}: call to {peer}", self.me), move || {
+        self.spawn(&format!("call to {peer}"), move || {
             let (done, finished) = unbounded();
             args.go_to(&rf.peers[peer], &done, wrap);
             finished.recv().expect("this thread holds a sender")(&rf);

@@ -158,7 +158,7 @@ fn add_gaps_for_request_type(
     if any(|rpc| {
         rpc.kind == RpcKind::Append && rpc.may_carry_entries() && rpc.entry_count.is_none()
     }) {
-        let fix = "Send them as a `Vec` of structs, instead of encoding them yourself";
+        let fix = "The checks can read only a `Vec` of structs";
         found.push((
             format!("The entries of {method} cannot be read"),
             Some(fix.to_string()),
