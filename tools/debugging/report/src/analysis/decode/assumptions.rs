@@ -3,6 +3,7 @@
 use super::column::FieldCandidates;
 use super::names::{is_commit_index_name, is_index_name, is_index_term_name};
 use super::request_type::RequestType;
+use crate::analysis::normalized::Normalized;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 
 /// A meaning that was inferred from values. A finding that depends on it must say so.
@@ -50,7 +51,7 @@ impl Assumption {
             Meaning::Kind => rpc.kind = RpcKind::Unknown,
             Meaning::Term => rpc.term = None,
             Meaning::Index => rpc.index = None,
-            Meaning::IndexTerm => rpc.index_term = None,
+            Meaning::IndexTerm => rpc.index_term = Normalized::UNKNOWN,
             Meaning::Commit => rpc.commit = None,
             Meaning::EntryTerms => {
                 let mut entries = rpc.entries.to_vec();

@@ -1,6 +1,7 @@
 //! Records which fields of a message may hold one of Figure 2's values, and reads that value.
 
-use super::message::{IntegerValue, Message, Schema};
+use super::message::{Cell, IntegerValue, Message, Schema, TOO_LARGE};
+use crate::analysis::normalized::Normalized;
 
 /// The offsets that a solution's log indexes may have. Adding the offset to an index in a message
 /// gives an index that counts from 1.
@@ -56,16 +57,21 @@ impl FieldCandidates {
         self.read_index(schema, message, None)
     }
 
-    /// Whether `value`, which was read from `message`, differs from the number in that message.
-    pub(super) fn differs_from(
+    /// Like [`read_index`](Self::read_index), but also notes whether the message has anything other
+    /// than the result.
+    pub(super) fn normalize(
         &self,
-        value: Option<u64>,
         schema: &Schema,
         message: &Message,
-    ) -> bool {
-        value.zip(self.0.first()).is_some_and(|(value, source)| {
-            schema.value(message, source.slot) != Some(IntegerValue::Number(value as i64))
-        })
+        index_term: Option<u64>,
+    ) -> Normalized {
+        let rank = self.read_index(schema, message, index_term);
+        let is_converted = self.0.iter().any(|source| match message.cell(source.slot) {
+            Cell::Number(TOO_LARGE | ..0) => true,
+            Cell::Number(number) => rank.is_some_and(|rank| rank != number as u64),
+            _ => rank.is_some(),
+        });
+        Normalized::new(rank, is_converted)
     }
 
     /// Like [`read`](Self::read), but for a log index whose entry has the term `index_term`.

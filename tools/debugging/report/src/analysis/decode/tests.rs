@@ -72,7 +72,7 @@ fn checked_values(rpc: &RaftRpc) -> [(&'static str, Option<u64>); 7] {
         ),
         ("term", rpc.term),
         ("index", rpc.index),
-        ("index's term", rpc.index_term),
+        ("index's term", rpc.index_term.rank()),
         ("commit", rpc.commit.filter(|_| is_append)),
         (
             "last entry's term",
@@ -262,7 +262,7 @@ fn optional_pair_is_read_in_a_run_with_only_one_entry() {
         });
         let heartbeat = &read.rpcs[1];
         assert_eq!(
-            (heartbeat.index, heartbeat.index_term),
+            (heartbeat.index, heartbeat.index_term.rank()),
             (Some(1), Some(term))
         );
     }
@@ -329,6 +329,40 @@ fn request_with_a_heartbeat_flag_has_no_known_index() {
         is_heartbeat: bool = true,
     };
     assert_eq!((read.rpcs[0].term, read.rpcs[0].index), (Some(3), None));
+}
+
+#[test]
+fn a_request_counts_as_converted_unless_each_field_has_the_number_that_was_read() {
+    fn read<T: Serialize + Deserialize<'static>>(prev_log_term: T) -> RaftRpc {
+        #[derive(Serialize, Deserialize)]
+        struct Args<T> {
+            term: u64,
+            prev_log_index: u64,
+            prev_log_term: T,
+        }
+        let args = Args {
+            term: 3,
+            prev_log_index: 0,
+            prev_log_term,
+        };
+        let truth = recording_from_script("1 0>1 append 3 0/0 yes");
+        let format = constant_format("Raft.AppendEntries", &args);
+        encode_and_decode(&truth, format).rpcs.remove(0)
+    }
+    for rpc in [read(0_i64), read(Some(0_u64))] {
+        assert_eq!(
+            (rpc.index_term.as_sent(), rpc.is_converted),
+            (Some(0), false)
+        );
+    }
+    for rpc in [
+        read(-1_i64),
+        read(-2_i64),
+        read(u64::MAX),
+        read(None::<u64>),
+    ] {
+        assert_eq!((rpc.index_term.as_sent(), rpc.is_converted), (None, true));
+    }
 }
 
 #[test]
@@ -572,7 +606,7 @@ where
     let args = AppendArgs {
         term: rpc.term.unwrap(),
         prev_log_index: rpc.index.unwrap(),
-        prev_log_term: rpc.index_term.unwrap(),
+        prev_log_term: rpc.index_term.rank().unwrap(),
         entries: vec![(rpc.term.unwrap(), command.to_vec().into())],
     };
     encode("Raft.AppendEntries", &args, reply)
