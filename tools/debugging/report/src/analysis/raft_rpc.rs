@@ -1,5 +1,6 @@
 //! An RPC between servers, in the terms of Figure 2 of the Raft paper.
 
+use super::normalized::Normalized;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -39,10 +40,10 @@ pub(crate) struct RaftRpc {
     pub(crate) term: Option<u64>,
     /// `lastLogIndex`, `prevLogIndex` or `lastIncludedIndex`, depending on the kind of RPC.
     pub(crate) index: Option<u64>,
-    /// Whether `index` or `commit` differs from the number that was sent.
-    pub(crate) is_renumbered: bool,
+    /// Whether `term`, `index`, `index_term` or `commit` differs from what was sent.
+    pub(crate) is_converted: bool,
     /// The term of the entry at `index`.
-    pub(crate) index_term: Option<u64>,
+    pub(crate) index_term: Normalized,
     /// The number of entries in an AppendEntries request.
     pub(crate) entry_count: Option<u64>,
     /// The entries of an AppendEntries request. Only the first ones of a long request are
@@ -197,7 +198,7 @@ impl RaftRpc {
         }
         let last_term = match self.entries.last() {
             Some(entry) => entry.term,
-            None => self.index_term,
+            None => self.index_term.rank(),
         };
         last_term.or(self.term)
     }
@@ -211,7 +212,7 @@ impl RaftRpc {
             .iter()
             .map(|entry| entry.term)
             .take_while(Option::is_some);
-        let terms = std::iter::once(self.index_term).chain(entry_terms);
+        let terms = std::iter::once(self.index_term.rank()).chain(entry_terms);
         let indexed_terms = self.index.map(|first| (first..).zip(terms));
         indexed_terms
             .into_iter()

@@ -43,6 +43,7 @@
 //!
 //! A `?` in place of an entry's term means that the field was not recognized.
 
+use super::normalized::Normalized;
 use super::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use super::recording::Recording;
 use lines::ServerState;
@@ -218,7 +219,7 @@ fn parse_rpc(sent: Duration, words: &[&str]) -> RaftRpc {
         },
         term: Some(parse_number(term)),
         index: Some(parse_number(index)),
-        index_term: parse_entry_term(index_term),
+        index_term: Normalized::verbatim(parse_entry_term(index_term)),
         entry_count: Some(0),
         commit: Some(0),
         reply_term: Some(parse_number(term)),
@@ -249,7 +250,7 @@ fn parse_rpc(sent: Duration, words: &[&str]) -> RaftRpc {
             _ if option == "bare" => {
                 rpc.numeric_field_count = Some(3);
                 rpc.index = None;
-                rpc.index_term = None;
+                rpc.index_term = Normalized::UNKNOWN;
                 rpc.entry_count = None;
                 rpc.is_granted = None;
             }

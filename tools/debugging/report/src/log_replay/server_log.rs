@@ -275,8 +275,8 @@ impl ServerLog {
     ) -> SentEntries {
         self.term = self.term.max(rpc.term);
         // Some solutions send a term of 0 for an entry that their snapshot covers.
-        if rpc.index_term.is_some_and(|term| term > 0) && prev_index > self.snapshot_index {
-            self.record_leader_entry(prev_index, rpc.index_term, "", table);
+        if rpc.index_term > Some(0) && prev_index > self.snapshot_index {
+            self.record_leader_entry(prev_index, rpc.index_term.rank(), "", table);
         }
         let mut entries = Vec::new();
         if rpc.kind == RpcKind::Snapshot {
@@ -380,7 +380,7 @@ impl ServerLog {
     /// has that entry, the server must have lost it.
     fn on_request_rejected(&mut self, rpc: &RaftRpc, prev_index: u64, table: &EntryTable<'_>) {
         let term = table.entry_term(self.entry_at(prev_index));
-        if prev_index > self.commit_index && term.is_some() && term == rpc.index_term {
+        if prev_index > self.commit_index && term.is_some() && rpc.index_term == term {
             self.mark_missing(prev_index);
         }
     }
@@ -406,7 +406,7 @@ impl ServerLog {
         table: &mut EntryTable<'_>,
     ) {
         if rpc.kind == RpcKind::Snapshot && sent.prev_index > self.snapshot_index {
-            let last_included_term = rpc.index_term.filter(|term| *term > 0);
+            let last_included_term = rpc.index_term.rank().filter(|term| *term > 0);
             self.install_snapshot(sent.prev_index, last_included_term, table);
         }
         // Some solutions skip the consistency check for a heartbeat, so accepting one proves

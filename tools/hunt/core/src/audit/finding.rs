@@ -205,7 +205,12 @@ pub(super) fn lost_entry(
     // No entry has term 0, so the log may be intact and only described wrongly.
     let has_impossible_last_term = last_index > 0 && last_term == Some(0);
     let ends_with_older_entry = last_index > entry.index && !has_impossible_last_term;
-    let last_term = last_term.map_or(String::new(), |term| format!(" (term {term})"));
+    // Term 0 also stands for -1 and `None`, so it may not be what the server sent.
+    let last_term = match last_term {
+        Some(term @ 1..) => format!(" (term {term})"),
+        _ if has_impossible_last_term => " (no valid term)".to_string(),
+        _ => String::new(),
+    };
     // A log that is long enough may still have the entry, with an older term at its end.
     let (summary, effect) = if last_index < entry.index {
         let summary = format!(

@@ -111,7 +111,7 @@ impl<'a> Analysis<'a> {
             // Another leader may have had a different entry at this index.
             let entry_term = self.sender_entry_term(rpc, index);
             let is_same_entry = rpc.kind == RpcKind::Snapshot
-                || (entry_term.is_some() && entry_term == rejected.index_term);
+                || (entry_term.is_some() && rejected.index_term == entry_term);
             let matched_index = match rpc.kind {
                 RpcKind::Snapshot => rpc.index,
                 // A leader may count an accepted heartbeat even if the follower skipped the

@@ -66,9 +66,7 @@ pub(super) fn may_have_prev_entry(analysis: &Analysis<'_>, rejected: &RaftRpc) -
             && rpc.is_granted != Some(false)
             && rpc.reply_term <= rpc.term
             && rpc.index.is_none_or(|index| Some(index) == rejected.index)
-            && rpc
-                .index_term
-                .is_none_or(|term| Some(term) == rejected.index_term)
+            && (rpc.index_term.is_none() || rpc.index_term == rejected.index_term)
     };
     rejected.index == Some(0)
         || find_rpc_proving_prev_entry(analysis, rejected).is_some()
@@ -85,7 +83,8 @@ fn find_snapshot_ending_at_prev_entry<'a>(
         rpc.to == rejected.to
             && rpc.receiver_incarnation.is_some()
             && is_acknowledged_snapshot(rpc)
-            && (rpc.index, rpc.index_term) == (rejected.index, rejected.index_term)
+            && rpc.index == rejected.index
+            && rpc.index_term.as_sent() == rejected.index_term.as_sent()
     })
 }
 
@@ -97,7 +96,7 @@ fn find_rpc_proving_prev_entry<'a>(
 ) -> Option<&'a RaftRpc> {
     let follower = rejected.to;
     let index = rejected.index?;
-    let term = rejected.index_term?;
+    let term = rejected.index_term.rank()?;
     analysis.rpcs.iter().rfind(|rpc| {
         if rpc.from == follower && rpc.kind == RpcKind::Vote {
             return rpc.sent < rejected.sent
@@ -132,7 +131,7 @@ fn may_have_committed(
     // The follower may have committed the entry as a leader, but only if it had the previous entry.
     let may_have_prev_entry = |rpc: &RaftRpc| {
         let prev_term = analysis.sender_entry_term(rpc, index - 1);
-        rpc.term >= rejected.index_term && (prev_term.is_none() || prev_term == rejected.index_term)
+        rejected.index_term <= rpc.term && (prev_term.is_none() || rejected.index_term == prev_term)
     };
     was_told
         || analysis.rpcs.iter().any(|rpc| {
@@ -205,7 +204,7 @@ pub(super) fn find_follower_rejecting_matching_log(analysis: &Analysis<'_>) -> O
                 && rpc.term >= proof.term
                 && rpc.is_granted != Some(false)
                 && rpc.arrived.is_some()
-                && analysis.sender_entry_term(rpc, index) != last.index_term
+                && last.index_term != analysis.sender_entry_term(rpc, index)
         };
         if proof_incarnation != last.receiver_incarnation
             || analysis.rpcs.iter().any(may_replace_entry)
@@ -264,7 +263,7 @@ pub(super) fn find_rejection_after_snapshot(analysis: &Analysis<'_>) -> Option<D
             .with_evidence(last.cite_reply())
             .note(format!(
                 "prevLogTerm and lastIncludedTerm were both {}",
-                last.index_term?
+                last.index_term.as_sent()?
             ))
             .help("in InstallSnapshot, skip a snapshot only if commitIndex already covers it")
             .help(

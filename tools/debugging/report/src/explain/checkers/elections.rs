@@ -394,7 +394,7 @@ pub(super) fn find_wrongly_denied_votes(analysis: &Analysis<'_>) -> Option<Diagn
             continue;
         };
         let candidate_log = LogEnd {
-            term: rpc.index_term,
+            term: rpc.index_term.rank(),
             index: rpc.index,
         };
         let voter_log = most_up_to_date_possible_log(analysis, &possible_wins, rpc.to, answered);

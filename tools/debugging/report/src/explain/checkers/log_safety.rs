@@ -28,7 +28,7 @@ pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Opt
             input.last_required_entry(follower, incarnation, rpc.term?, rpc.arrived?, answered)?;
         let own_term = input.sender_entry_term(entry.proof.rpc, index);
         let has_prev_entry =
-            entry.index >= index && own_term.is_some() && own_term == rpc.index_term;
+            entry.index >= index && own_term.is_some() && rpc.index_term == own_term;
         // A follower may reject entries that it knows are committed. They could be in its snapshot.
         if !has_prev_entry || input.may_know_committed(follower, index + 1, answered) {
             return None;
