@@ -13,6 +13,7 @@ mod libtest;
 mod line_reader;
 mod ordered_runner;
 mod outcome;
+mod outcome_log;
 mod own_tests;
 mod printed_output;
 mod run_options;
@@ -43,6 +44,7 @@ use cargo_command::CargoCommand;
 use lab::{Lab, LabPart};
 use leak_warning::LeakWarningLimit;
 use libtest::{FailureMessage, TestCase};
+use outcome_log::OutcomeLog;
 use runner::HANG_REPORT_TIMEOUT;
 use seed_runner::SeedRunner;
 use std::process::{Command, ExitCode};
@@ -80,9 +82,8 @@ pub(crate) fn run(
         eprint!("{filter_errors}");
         return Ok(ExitCode::from(NO_MATCH_EXIT_CODE));
     }
-    // `make sim` reads the outcomes, and chooses which failures to print.
-    let defers_failures = arguments.outcomes_file.is_some();
-    let student_lab = lab_under_test().filter(|_| !defers_failures);
+    let is_make_sim = arguments.outcomes_file.is_some();
+    let student_lab = lab_under_test().filter(|_| !is_make_sim);
     if student_lab == Some(Lab::Three)
         && CargoCommand::from_parent_process().is_some_and(|cargo| cargo.is_plain())
         && !first_task::check_raft_elects_a_leader()?
@@ -109,11 +110,18 @@ pub(crate) fn run(
         max_simulations,
     )?;
 
+    let outcome_log = match &arguments.outcomes_file {
+        Some(path) => Some(Arc::new(OutcomeLog::create(
+            path,
+            arguments.is_after_failure,
+        )?)),
+        None => None,
+    };
     let leak_warning = Arc::new(LeakWarningLimit::default());
     let mut cases = Vec::new();
     for &(name, _) in tests {
         if is_simulated {
-            cases.push(seed_runner.test_case(name, defers_failures));
+            cases.push(seed_runner.test_case(name, outcome_log.clone()));
         } else {
             let request = RunRequest::new(name, options.clone());
             let limit = lab::time_limit(name).unwrap_or(default_limit);
@@ -126,20 +134,16 @@ pub(crate) fn run(
     cases.extend(
         simulated
             .iter()
-            .map(|(name, _)| seed_runner.test_case(name, defers_failures)),
+            .map(|(name, _)| seed_runner.test_case(name, outcome_log.clone())),
     );
     let cases = skipped::mark_ignored(cases);
 
     let run_cases = || libtest::run(&arguments.libtest, cases, &selected, workers);
     let mut has_failed = seed_runner.progress.show_while(is_simulated, run_cases);
     // `make sim` has a summary of its own, and a list must contain only tests.
-    if !defers_failures && !arguments.libtest.list {
+    if !is_make_sim && !arguments.libtest.list {
         skipped::print_reason(&selected);
-    }
-    let outcomes = seed_runner.take_outcomes();
-    match &arguments.outcomes_file {
-        Some(path) => outcome::write_outcomes(path, &outcomes)?,
-        None => print_replay_instructions(&outcomes),
+        print_replay_instructions(&seed_runner.take_outcomes());
     }
     if student_lab.is_some() && has_failed && arguments.filters.is_empty() {
         eprintln!("note: to see only the first graded test that fails, run: make next");

@@ -9,7 +9,8 @@
 //! ```
 //!
 //! LAB is 2, 2A, 2B, 2C, 2D, 3, 3A, 3B or empty. The exit code is 0 if all tests passed, 2 if the
-//! command line or a variable is invalid, and otherwise 101, as with `cargo test`.
+//! command line or a variable is invalid, 130 after Ctrl-C, and otherwise 101, as with
+//! `cargo test`.
 #![forbid(unsafe_code)]
 
 mod all_tests;

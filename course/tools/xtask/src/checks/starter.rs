@@ -156,7 +156,13 @@ pub fn check_make_next(context: &Context<'_>) -> Result<()> {
 
     let output = context.run_failing(cmd!(shell, "make sim LAB=2A"))?;
     output.assert_contains("0 passed; 2 failed")?;
-    assert_one_failure(&output)?;
+    // Either test may fail first. That failure is shown in full, and the other gets its first line.
+    let (while_running, _) = output.text.split_once("test result:").unwrap_or_default();
+    output.ensure(
+        while_running.matches("FAILED after").count() == 1,
+        "expected exactly one failure in full before the tests end",
+    )?;
+    output.assert_matches("^test_.*_2a: expected one leader, got none")?;
     output.assert_matches("^  LAB_SIM=1 .* test_re_election_2a$")?;
     assert_summary(&output, &first_summary)?;
 

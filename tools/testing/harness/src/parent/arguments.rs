@@ -6,9 +6,11 @@ use anyhow::{Context, Result, bail, ensure};
 use std::path::PathBuf;
 
 /// The option that names a file to which the outcomes of the simulated tests are written.
-/// `make sim` passes it so that it can print the failures itself. It is internal, so `--help` omits
-/// it.
+/// `make sim` builds its summary from that file. The option is internal, so `--help` omits it.
 pub(super) const OUTCOMES_OPTION: &str = "--outcomes";
+
+/// The internal option with which `make sim` says that it has already shown a failure in full.
+pub(super) const AFTER_FAILURE_OPTION: &str = "--after-failure";
 
 /// The text that `--help` prints.
 pub(super) const HELP_TEXT: &str = "\
@@ -107,6 +109,8 @@ pub(super) struct Arguments {
     pub(super) help: bool,
     /// The value of [`OUTCOMES_OPTION`].
     pub(super) outcomes_file: Option<PathBuf>,
+    /// Whether [`AFTER_FAILURE_OPTION`] was given.
+    pub(super) is_after_failure: bool,
     pub(super) libtest: LibtestOptions,
     /// The arguments without the options of `go test`, which libtest would reject.
     pub(super) for_libtest: Vec<String>,
@@ -197,6 +201,7 @@ impl Arguments {
             "--ignored" => self.libtest.ignored = true,
             "--include-ignored" => self.libtest.include_ignored = true,
             "-q" | "--quiet" => self.libtest.format = OutputFormat::Terse,
+            AFTER_FAILURE_OPTION => self.is_after_failure = true,
             "-h" | "--help" => self.help = true,
             "--nocapture" | "--no-capture" | "--show-output" | "--test" => {}
             _ if GO_IGNORED_FLAGS.contains(&flag) || flag.starts_with("-Z") => {}
