@@ -47,6 +47,8 @@ pub(crate) struct Arguments {
     pub(crate) shares: Option<FaultWeights>,
     /// Leave the failures of a survey undiagnosed, so that its runs take as long as a hunt's.
     pub(crate) no_diagnoses: bool,
+    /// The exit code if the only failure is that the solution is too slow. It is 1 by default.
+    pub(crate) slow_exit_code: u8,
     /// Act as a fork server for the process that started this one.
     pub(crate) fork_server: bool,
 }
@@ -56,6 +58,7 @@ impl Arguments {
         let mut arguments = Arguments {
             seconds: 60,
             shrink: 30,
+            slow_exit_code: 1,
             ..Arguments::default()
         };
         let mut given_names = Vec::new();
@@ -95,6 +98,7 @@ impl Arguments {
             "survey" => self.survey = Some(parser.value()?.parse()?),
             "shares" => self.shares = Some(parser.value()?.parse()?),
             "no-diagnoses" => self.no_diagnoses = true,
+            "slow-exit-code" => self.slow_exit_code = parser.value()?.parse()?,
             FORK_SERVER_OPTION => self.fork_server = true,
             // Accepted for compatibility. The RPCs of every run are checked anyway.
             "judge-all" => {}
