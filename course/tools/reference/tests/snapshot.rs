@@ -36,6 +36,7 @@ fn main() -> ExitCode {
 const TESTS: &[harness::Test] = &harness::tests! {
     stale_snapshots_are_ignored
     appends_that_overlap_the_snapshot_are_accepted
+    service_may_repeat_a_snapshot_that_it_has_not_received
     kill_during_a_step_stops_the_main_loop
     entries_and_snapshots_are_applied_in_order
     taking_a_snapshot_does_not_reapply_entries
@@ -315,6 +316,18 @@ fn appends_that_overlap_the_snapshot_are_accepted() {
     assert!(!server.append(28, 30), "an append after a gap was accepted");
     server.expect_applied([Applied::Entry(2), Applied::Entry(3), Applied::Snapshot(20)]);
     server.expect_applied((21..=25).map(Applied::Entry));
+    server.stop();
+}
+
+/// A restarted service can read the snapshot from the persister before the applier has sent it.
+fn service_may_repeat_a_snapshot_that_it_has_not_received() {
+    let server = Follower::start(Persister::new());
+    server.append(1, 2);
+    // The applier now waits to send the second entry, so it cannot take the snapshot.
+    server.expect_applied([Applied::Entry(1)]);
+    server.install_snapshot(LEADER_TERM, 20);
+    server.rf.snapshot(20, encode_index(0));
+    server.expect_applied([Applied::Entry(2), Applied::Snapshot(20)]);
     server.stop();
 }
 
