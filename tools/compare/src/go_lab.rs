@@ -85,7 +85,8 @@ impl GoLab {
         ensure!(
             sources.join(package).join("test_test.go").is_file(),
             "the Go lab in {} has no {package}/test_test.go\n  \
-             help: select a part that it has, as in PART=2A",
+             help: select a part that it has, as in LAB=2A\n  \
+             note: later editions of the course have another layout, and cannot be compared",
             sources.display()
         );
         Ok(GoLab { sources })
