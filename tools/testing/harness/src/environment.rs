@@ -159,7 +159,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_STRICT",
-        meaning: "Fails a test that leaks threads.",
+        meaning: "Fails a test if a thread outlives `kill`.",
         values: "1",
         default: "print a warning",
         is_for_simulations: false,
@@ -178,12 +178,11 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_TWICE",
-        meaning: "Runs each seed twice, once with each method of switching threads, and fails if \
-                  the traces differ.",
+        meaning: "Runs each seed twice, and fails the test if the runs differ.",
         values: "1",
         default: "run once",
         is_for_simulations: true,
-        is_for_maintainers: true,
+        is_for_maintainers: false,
         apply: |_, simulation, value| enable_flag(&mut simulation.checks_determinism, value),
     },
     Variable {

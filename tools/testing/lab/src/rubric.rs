@@ -35,9 +35,8 @@ pub struct GradedTest {
     pub is_extra_credit: bool,
     /// Whether the test always runs in simulation, because it measures time.
     pub is_simulated: bool,
-    /// Whether the test takes unusually long to simulate: at least 0.3 s of CPU time, compared with
-    /// an average of 0.1 s for the other tests. The clients of such a test perform thousands of
-    /// operations on a network without delays.
+    /// Whether the test takes longer to simulate than the others, because its clients perform
+    /// thousands of operations on a reliable network.
     pub is_long: bool,
 }
 
