@@ -35,10 +35,15 @@ help-course: help-students
 .PHONY: starter-check handin-check page-check systems-check arm-check e2e gradescope-check
 .PHONY: gallery mutants right full-check bench memory bench-porcupine
 
-LINT = $(CARGO) clippy --workspace --all-targets -- -D warnings -D missing_docs && \
+# `deprecated_in_future` finds a deprecation before the release of Rust that starts to warn about it.
+STRICT_LINTS = $(addprefix -D ,warnings deprecated_in_future missing_docs rust_2018_idioms \
+  unused_qualifications clippy::dbg_macro clippy::todo clippy::unwrap_used)
+LINT = $(CARGO) clippy --workspace --all-targets -- $(STRICT_LINTS) && \
   $(CARGO) clippy --package hunt-raft --package hunt-kvraft --features races \
-    --bins --test play -- -D warnings -D missing_docs
+    --bins --test play -- $(STRICT_LINTS)
+FORMATTED = --all
 DOCUMENTED = --workspace
+doc: export RUSTDOCFLAGS = -D warnings
 
 PACK_HANDOUT = course/starter/pack$(if $(call IS_ON,WITH_RAFT), --with-raft)
 

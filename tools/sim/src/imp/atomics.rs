@@ -127,9 +127,13 @@ macro_rules! read_modify_write {
             $word.store($new, Relaxed);
             $old
         } else {
-            $word
-                .fetch_update(SeqCst, SeqCst, |$old| Some($new))
-                .unwrap_or_else(|old| old)
+            // Rust 1.99 deprecates `fetch_update`, and Rust 1.88 lacks its replacement.
+            loop {
+                let $old = $word.load(SeqCst);
+                if $word.compare_exchange($old, $new, SeqCst, SeqCst).is_ok() {
+                    break $old;
+                }
+            }
         }
     };
 }

@@ -1,8 +1,5 @@
 //! Compiles the lab for other platforms and the oldest supported Rust, and runs the simulator on
 //! emulated aarch64.
-//!
-//! A warning here is one that a student on that platform would get from `make check`, in code that
-//! the student did not write.
 
 use crate::context::Context;
 use anyhow::{Context as _, Result, ensure};
@@ -86,8 +83,8 @@ pub fn check_oldest_rust(context: &Context<'_>) -> Result<()> {
         context.shell,
         "{cargo} check --workspace --all-targets --locked --target-dir target/rust-{version}-build"
     );
-    context.run(command.env("RUSTC", rustc))?;
-    Ok(())
+    let output = context.run(command.env("RUSTC", rustc))?;
+    output.assert_lacks("warning")
 }
 
 /// Returns the folder that holds cargo and rustc of a Rust version, and installs them if necessary.
