@@ -96,7 +96,7 @@ pub const FUNCTION_CHECKS: &[FunctionCheck] = &[
     quick(
         "lint/shellcheck",
         lint::check_shell_scripts,
-        "Every shell script passes shellcheck.",
+        "Every shell script passes shellcheck, and those for macOS need only sh.",
     ),
     quick(
         "platforms/aarch64",

@@ -14,6 +14,20 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use xshell::cmd;
 
+/// The paths under which a script may use Bash, because it needs Linux or only maintainers run it.
+/// macOS has Bash 3.2, and shellcheck can limit a script to `sh` but not to that version.
+const BASH_SCRIPT_PATHS: [&str; 9] = [
+    ".ci/",
+    "course/benchmarks/",
+    "course/checks/",
+    "course/tools/autolab/gradescope/",
+    "course/tools/autolab/job",
+    "course/tools/autolab/mock/",
+    "tools/hunt/",
+    "tools/sim/",
+    "tools/testing/harness/debug",
+];
+
 pub fn check_patches(context: &Context<'_>) -> Result<()> {
     let solutions = &context.repository.solutions;
     let mut problems = find_unknown_tests(context)?;
@@ -87,7 +101,13 @@ pub fn check_shell_scripts(context: &Context<'_>) -> Result<()> {
     let mut scripts = Vec::new();
     for path in tracked_files(context, &[])? {
         let contents = context.shell.read_binary_file(&path)?;
-        if first_line.is_match(&String::from_utf8_lossy(&contents)) {
+        let text = String::from_utf8_lossy(&contents);
+        if first_line.is_match(&text) {
+            ensure!(
+                text.starts_with("#!/bin/sh\n")
+                    || BASH_SCRIPT_PATHS.iter().any(|one| path.starts_with(one)),
+                "{path} may run on macOS, so it must start with #!/bin/sh"
+            );
             scripts.push(path);
         }
     }
