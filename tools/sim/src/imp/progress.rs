@@ -1,10 +1,13 @@
 //! Progress indicators that the scheduler publishes for threads outside the simulation, such as the
 //! watchdog.
 
+use super::thread::is_intercepted;
 use std::sync::atomic::{AtomicI32, AtomicU64, Ordering};
 
 /// The number of times that a thread has entered the scheduler.
 static SCHEDULER_CALL_COUNT: AtomicU64 = AtomicU64::new(0);
+/// The number of times that the program has left simulated mode through [`super::unsimulated`].
+static UNSIMULATED_CALL_COUNT: AtomicU64 = AtomicU64::new(0);
 /// The ID of the kernel thread that the running simulated thread is on.
 static RUNNING_KERNEL_THREAD_ID: AtomicI32 = AtomicI32::new(0);
 /// The virtual time since the simulation started, or [`NOT_STARTED`].
@@ -22,6 +25,19 @@ pub(crate) fn scheduler_call_count() -> u64 {
 #[inline]
 pub(crate) fn count_scheduler_call() {
     SCHEDULER_CALL_COUNT.store(scheduler_call_count() + 1, Ordering::Relaxed);
+}
+
+pub(crate) fn unsimulated_call_count() -> u64 {
+    UNSIMULATED_CALL_COUNT.load(Ordering::Relaxed)
+}
+
+/// Counts a call of [`super::unsimulated`], unless it is nested in another. This is never inlined,
+/// because instrumented code would call the scheduler at its atomic operations.
+#[inline(never)]
+pub(crate) fn count_unsimulated_call() {
+    if is_intercepted() {
+        UNSIMULATED_CALL_COUNT.store(unsimulated_call_count() + 1, Ordering::Relaxed);
+    }
 }
 
 pub(crate) fn running_kernel_id() -> libc::pid_t {

@@ -11,7 +11,7 @@ use std::time::Duration;
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A simulation is considered hung after this long without progress.
 pub(crate) const HANG_TIMEOUT: Duration = Duration::from_secs(2);
-/// Unsimulated code gets this many times as long, because the lab's own analyses run that way.
+/// One unsimulated call gets this many times as long, because the lab's own analyses run that way.
 const UNSIMULATED_TIMEOUT_FACTOR: u32 = 5;
 
 /// Monitors a simulation's progress from a thread that is not simulated.
@@ -24,9 +24,8 @@ pub(crate) struct Watchdog {
     /// The time since the simulation last made progress. It excludes time spent waiting for a CPU
     /// or for output to be read, because both can take a long time on a busy machine.
     time_without_progress: Duration,
-    /// Whether a poll during that time found simulated code running. If so, any unsimulated code
-    /// is part of the same loop, as the logger is.
-    has_seen_simulated_code: bool,
+    /// The number of unsimulated calls at the previous poll.
+    last_unsimulated_call_count: u64,
 }
 
 impl Watchdog {
@@ -53,18 +52,27 @@ impl Watchdog {
             interval
         };
         self.last_cpu_time = cpu_time;
-        self.has_seen_simulated_code |= !InterceptMode::load().is_unsimulated();
-        self.time_without_progress += if self.has_seen_simulated_code {
-            elapsed
-        } else {
-            elapsed / UNSIMULATED_TIMEOUT_FACTOR
-        };
+        let is_unsimulated = InterceptMode::load().is_unsimulated();
+        self.charge(elapsed, is_unsimulated, progress::unsimulated_call_count());
         if self.time_without_progress < timeout {
             return None;
         }
         Some(signal_backtraces::hung_thread_backtrace(
             progress::running_kernel_id(),
         ))
+    }
+
+    /// Adds the time since the previous poll, at a discount if a single unsimulated call took all
+    /// of it. A loop that logs makes many such calls, and gets no discount.
+    fn charge(&mut self, elapsed: Duration, is_unsimulated: bool, unsimulated_call_count: u64) {
+        let is_in_same_call =
+            is_unsimulated && unsimulated_call_count == self.last_unsimulated_call_count;
+        self.last_unsimulated_call_count = unsimulated_call_count;
+        self.time_without_progress += if is_in_same_call {
+            elapsed / UNSIMULATED_TIMEOUT_FACTOR
+        } else {
+            elapsed
+        };
     }
 }
 
@@ -118,6 +126,20 @@ mod tests {
     use std::os::fd::AsRawFd;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicBool, Ordering};
+
+    #[test]
+    fn a_long_analysis_is_discounted_after_simulated_work_but_a_loop_that_logs_is_not() {
+        let second = Duration::from_secs(1);
+        let mut analysis = Watchdog::default();
+        analysis.charge(second, false, 0);
+        let mut logging_loop = Watchdog::default();
+        for call_count in 1..=6 {
+            analysis.charge(second, true, 1);
+            logging_loop.charge(second, true, call_count);
+        }
+        assert_eq!(analysis.time_without_progress, 3 * second);
+        assert_eq!(logging_loop.time_without_progress, 6 * second);
+    }
 
     #[test]
     fn the_thread_state_is_parsed_after_the_last_parenthesis() {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// Runs `f` in a new process, because a process can run only one simulation. That process runs the
+/// Runs `f` in a new process, because simulations cannot run side by side. That process runs the
 /// current test again, and skips each call that has another `case`.
 fn run_in_new_process(case: &str, f: impl FnOnce()) {
     const CASE_ENV_VAR: &str = "SIM_TEST_CASE";
@@ -48,12 +48,17 @@ fn simulate_with_priorities(seed: u64, f: impl FnOnce() + Send + 'static) -> Dur
 }
 
 #[test]
-fn a_second_simulation_is_rejected() {
-    run_in_new_process("twice", || {
-        simulate_with_priorities(1, || ());
+fn simulations_can_follow_each_other_until_one_leaves_a_thread_behind() {
+    let spawn_sleeper = || std::thread::spawn(|| std::thread::sleep(Duration::from_secs(60)));
+    run_in_new_process("loop", || {
+        for seed in 1..=200 {
+            let elapsed = simulate_with_priorities(seed, move || spawn_sleeper().join().unwrap());
+            assert_eq!(elapsed.as_secs(), 60);
+        }
+        simulate_with_priorities(1, move || drop(spawn_sleeper()));
         let panic = std::panic::catch_unwind(|| simulate_with_priorities(2, || ())).unwrap_err();
         let message = panic.downcast::<String>().unwrap();
-        assert!(message.contains("only one simulation"), "{message}");
+        assert!(message.contains("still has threads"), "{message}");
     });
 }
 
