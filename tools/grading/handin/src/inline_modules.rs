@@ -288,6 +288,20 @@ mod tests {
     }
 
     #[test]
+    fn a_file_with_an_unclosed_brace_keeps_its_modules() {
+        let files = [
+            (RAFT_PATH, "fn é() {\nmod a;\n"),
+            ("raft/src/raft/a.rs", "fn vote() {}\n"),
+        ];
+        let inlined =
+            read_with_inlined_modules(create_workspace(&files).path(), RAFT_PATH).unwrap();
+        assert_eq!(
+            split_inlined_modules(RAFT_PATH, &inlined),
+            files.map(|(path, text)| (path.to_string(), text.to_string()))
+        );
+    }
+
+    #[test]
     fn file_without_modules_is_unchanged() {
         for text in [
             "",

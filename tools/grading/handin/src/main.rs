@@ -2,10 +2,11 @@
 //! forbidden code and compile.
 //!
 //! ```text
-//! handin LAB          packs 2, 2A, 2B, 2C, 2D, 3, 3A or 3B; an empty LAB means 3
-//! handin --check LAB  lists the forbidden code in that lab's files, and packs nothing
-//! handin --status LAB names the archive, and warns if the code has changed since it was packed
-//! handin --fold FILE  prints one student file as it would be packed, with its modules inlined
+//! handin LAB           packs 2, 2A, 2B, 2C, 2D, 3, 3A or 3B; an empty LAB means 3
+//! handin --anyway LAB  packs that lab's files without checking the rules or compiling them
+//! handin --check LAB   lists the forbidden code in that lab's files, and packs nothing
+//! handin --status LAB  names the archive, and warns if the code has changed since it was packed
+//! handin --fold FILE   prints one student file as it would be packed, with its modules inlined
 //! ```
 //!
 //! The workspace is the current directory. After packing, the program warns if a file still has
@@ -41,7 +42,8 @@ fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
     let first = arguments.next().unwrap_or_default();
     let result = match (first.as_str(), arguments.next()) {
-        ("--check", lab_variable) => check_rules(&lab_variable.unwrap_or_default()),
+        ("--check", lab_variable) => check_workspace(&lab_variable.unwrap_or_default()),
+        ("--anyway", lab_variable) => pack_unchecked(&lab_variable.unwrap_or_default()),
         ("--status", Some(lab_variable)) => print_archive_status(&lab_variable),
         ("--fold", Some(file)) => print_packed_file(&file),
         (lab_variable, _) => pack_submission(lab_variable)
@@ -54,9 +56,9 @@ fn main() -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn check_rules(lab_variable: &str) -> Result<()> {
+fn check_workspace(lab_variable: &str) -> Result<()> {
     let part = LabPart::from_lab_variable(lab_variable)?.unwrap_or(LabPart::Lab3);
-    read_solution_and_check_rules(part.lab()).map(drop)
+    check_rules(&read_solution(part.lab())?)
 }
 
 fn print_archive_status(lab_variable: &str) -> Result<()> {
@@ -94,8 +96,12 @@ fn print_packed_file(path: &str) -> Result<()> {
 fn pack_submission(lab_variable: &str) -> Result<()> {
     let selected_part = LabPart::from_lab_variable(lab_variable)?;
     let part = selected_part.unwrap_or(LabPart::Lab3);
-    let solution = read_solution_and_check_rules(part.lab())?;
-    check_compiles(&solution)?;
+    let solution = read_solution(part.lab())?;
+    if let Err(error) = check_rules(&solution).and_then(|()| check_compiles(&solution)) {
+        eprintln!("If you are out of time, your course may give partial credit for this code.");
+        eprintln!("To pack it anyway, run: cargo run -q -p handin -- --anyway {part}");
+        return Err(error);
+    }
     let mut starter_files = handout::starter_files(Path::new(WORKSPACE_ROOT), &solution)?;
     let has_provided_raft = provided_raft::is_used_by(&solution);
     if has_provided_raft {
@@ -103,20 +109,7 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
         starter_files.retain(|file| !Lab::Two.files().contains(file));
     }
 
-    let now = SystemTime::now()
-        .duration_since(SystemTime::UNIX_EPOCH)?
-        .as_secs();
-    let mut archive = TarWriter::new();
-    for (file, text) in &solution.files {
-        archive.add_file(Path::new(file.name), text.as_bytes(), now)?;
-    }
-    let name = part.submission_file_name();
-    write_atomically(Path::new(&name), archive.finish()?)?;
-
-    println!("Packed {name}:");
-    for (file, text) in &solution.files {
-        println!("  {:<10} {:>7} bytes", file.name, text.len());
-    }
+    let name = write_archive(&solution, part)?;
     warn_about_starter_code(&starter_files);
     if has_provided_raft && provided_raft::solves(part) {
         println!("warning: {}", provided_raft::NO_POINTS_MESSAGE);
@@ -132,6 +125,33 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
     println!("To list its contents:                  tar tvf {name}");
     println!("To see your score before you upload:   make grade{lab_argument}");
     Ok(())
+}
+
+fn pack_unchecked(lab_variable: &str) -> Result<()> {
+    let part = LabPart::from_lab_variable(lab_variable)?.unwrap_or(LabPart::Lab3);
+    write_archive(&read_solution(part.lab())?, part)?;
+    println!("warning: this code was not checked");
+    println!("The grader runs no test on code that does not compile or that breaks a rule.");
+    Ok(())
+}
+
+/// Writes the archive for `part`, lists its files, and returns its name.
+fn write_archive(solution: &Solution, part: LabPart) -> Result<String> {
+    let now = SystemTime::now()
+        .duration_since(SystemTime::UNIX_EPOCH)?
+        .as_secs();
+    let mut archive = TarWriter::new();
+    for (file, text) in &solution.files {
+        archive.add_file(Path::new(file.name), text.as_bytes(), now)?;
+    }
+    let name = part.submission_file_name();
+    write_atomically(Path::new(&name), archive.finish()?)?;
+
+    println!("Packed {name}:");
+    for (file, text) in &solution.files {
+        println!("  {:<10} {:>7} bytes", file.name, text.len());
+    }
+    Ok(name)
 }
 
 /// Warns about the packed files that still have the starter code, if there are any.
@@ -159,9 +179,8 @@ fn suggest_lab2_if_only_raft_is_written(starter_files: &[&StudentFile]) {
     }
 }
 
-/// Reads the student's files from the workspace. If they contain forbidden code, prints each
-/// violation and fails.
-fn read_solution_and_check_rules(lab: Lab) -> Result<Solution> {
+/// Reads the student's files from the workspace.
+fn read_solution(lab: Lab) -> Result<Solution> {
     let mut files = Vec::new();
     for file in lab.files() {
         let path = Path::new(file.path);
@@ -174,8 +193,11 @@ fn read_solution_and_check_rules(lab: Lab) -> Result<Solution> {
         let text = read_with_inlined_modules(Path::new(WORKSPACE_ROOT), file.path)?;
         files.push((file, text));
     }
-    let solution = Solution { lab, files };
+    Ok(Solution { lab, files })
+}
 
+/// If the solution contains forbidden code, prints each violation and fails.
+fn check_rules(solution: &Solution) -> Result<()> {
     let violations: Vec<_> = solution.violations().collect();
     for violation in &violations {
         eprintln!("rules: {violation}");
@@ -184,7 +206,7 @@ fn read_solution_and_check_rules(lab: Lab) -> Result<Solution> {
         violations.is_empty(),
         "your files contain forbidden code (see above)"
     );
-    Ok(solution)
+    Ok(())
 }
 
 fn is_readable_nonempty_file(path: &Path) -> bool {

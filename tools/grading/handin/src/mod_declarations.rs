@@ -21,14 +21,26 @@ pub(crate) struct PathAttribute {
     pub(crate) byte_range: Range<usize>,
 }
 
-/// Returns the `mod name;` declarations in `source`, in order. Returns an empty list if `source`
-/// cannot be tokenized, because the compiler will report that error.
+/// Returns the `mod name;` declarations in `source`, in order. If `source` cannot be tokenized, as
+/// with an unclosed brace, this finds those that are on a line of their own.
 pub(crate) fn find_mod_declarations(source: &str) -> Vec<ModDeclaration> {
     let mut declarations = Vec::new();
-    if let Ok(stream) = source.parse() {
+    if let Ok(stream) = source
+        .parse()
+        .or_else(|_| blank_incomplete_lines(source).parse())
+    {
         collect_declarations(stream, &mut Vec::new(), &mut declarations);
     }
     declarations
+}
+
+/// Replaces each line that cannot be tokenized alone with spaces, so that byte offsets stay valid.
+fn blank_incomplete_lines(source: &str) -> String {
+    let blank = |line: &str| match line.parse::<TokenStream>() {
+        Ok(_) => line.to_string(),
+        Err(_) => " ".repeat(line.len()),
+    };
+    source.split_inclusive('\n').map(blank).collect()
 }
 
 fn collect_declarations(
