@@ -12,16 +12,13 @@
 
 use crate::options::{Clock, Options, recheck_seed_count};
 use crate::results::{PassedRun, Reason};
+use crate::runner::MIN_REAL_TIME_THREAD_LIMIT;
 use crate::time_budget;
 use anyhow::{Result, bail};
 use harness::CAN_SIMULATE;
 use lab::GradedTest;
 use std::fmt;
 use std::time::Duration;
-
-/// The advice that ends the error message when a test remains inconclusive.
-const INCONCLUSIVE_REGRADE_ADVICE: &str =
-    "Regrade on a less busy machine, or use fewer --seeds or a longer --deadline.";
 
 /// One scheduled run of a test. It is either a single run in real time, or a series of simulations
 /// with different seeds, all of which must pass.
@@ -92,17 +89,48 @@ pub enum Inconclusive {
     PossibleMachineFailure {
         failure: Reason,
         cause: String,
-        /// Whether the only cause is the instructor's limit on memory or threads.
-        is_policy_limit: bool,
+        obstacle: Obstacle,
     },
-    /// The simulator could not finish a seed. `cause` is a clause that names the line, if possible.
-    SimulatorLimit { cause: String },
+    /// The simulator could not finish a seed. `cause` is a clause, and `line` is the line of the
+    /// solution at which the simulator gave up, if it found one.
+    SimulatorLimit { cause: String, line: Option<String> },
     /// The run used up the time that it was given, or was given too little time to start in real
     /// time.
     OutOfTime { seeds_passed: u32 },
 }
 
+/// The kind of cause of an [`Inconclusive::PossibleMachineFailure`].
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Obstacle {
+    /// The only cause is the instructor's limit on memory or threads.
+    PolicyLimit,
+    /// The test ran out of threads, under a limit that is too low for some correct solutions.
+    LowThreadLimit,
+    /// Any other problem of the machine, such as competition for the CPU.
+    Machine,
+}
+
 impl Inconclusive {
+    /// Returns what the course staff can do to get a result.
+    fn advise_staff(&self) -> String {
+        match self {
+            Inconclusive::PossibleMachineFailure {
+                obstacle: Obstacle::LowThreadLimit,
+                ..
+            } => format!(
+                "Raise the limit on processes to at least {MIN_REAL_TIME_THREAD_LIMIT} \
+                 (--processes, ulimit -u, or VM_ULIMIT_USER_PROC in Tango), and regrade."
+            ),
+            Inconclusive::PossibleMachineFailure { .. } => {
+                "Regrade on a machine that does not have this problem.".to_string()
+            }
+            Inconclusive::SimulatorLimit { .. } | Inconclusive::OutOfTime { .. } => {
+                "Regrade on a less busy machine, or use fewer --seeds or a longer --deadline."
+                    .to_string()
+            }
+        }
+    }
+
     /// Returns the note that tells the student why a test was rerun. It is shown if the rerun
     /// passes. `seeds` is the number of seeds that the rerun simulated.
     fn note_for_passed_rerun(&self, seeds: u32) -> String {
@@ -125,9 +153,10 @@ impl fmt::Display for Inconclusive {
                 let failure = failure.single_line_text();
                 write!(f, "it failed while {cause} ({failure})")
             }
-            Inconclusive::SimulatorLimit { cause } => {
-                write!(f, "it could not be simulated ({cause})")
-            }
+            Inconclusive::SimulatorLimit { cause, line } => match line {
+                Some(line) => write!(f, "it could not be simulated ({cause}; see {line})"),
+                None => write!(f, "it could not be simulated ({cause})"),
+            },
             Inconclusive::OutOfTime { seeds_passed: 0 } => f.write_str("time ran out"),
             Inconclusive::OutOfTime { seeds_passed } => {
                 write!(f, "time ran out after {seeds_passed} simulated seeds")
@@ -139,18 +168,42 @@ impl fmt::Display for Inconclusive {
 /// The error for a test that the simulator cannot run, and that has no result in real time either.
 /// Unlike the grader's other errors, it is one that the student may be able to fix.
 #[derive(Debug)]
-pub struct UngradableTest(String);
+pub struct UngradableTest {
+    problem: &'static str,
+    simulation: Inconclusive,
+    /// `None` if the test failed in real time, but measures time and so needs the simulator.
+    real_time: Option<Inconclusive>,
+}
 
 impl fmt::Display for UngradableTest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
+        writeln!(
             f,
-            "There is no score, because a test could run neither in simulation nor in real time.\n\
-             {}\n\
-             If a loop of yours never blocks or sleeps, fix it and submit again. Otherwise, ask \
-             the course staff to regrade on an idle machine that allows enough threads.",
-            self.0
-        )
+            "There is no score, because a test could run neither in simulation nor in real time."
+        )?;
+        writeln!(f, "  test: {}\n  {}", self.problem, self.simulation)?;
+        match &self.real_time {
+            Some(real_time) => writeln!(f, "  in real time, {real_time}")?,
+            None => writeln!(
+                f,
+                "  it failed in real time, where its measurements are unreliable"
+            )?,
+        }
+        if let Inconclusive::SimulatorLimit {
+            line: Some(line), ..
+        } = &self.simulation
+        {
+            writeln!(
+                f,
+                "If the code at {line} loops without blocking or sleeping, fix it and submit again."
+            )?;
+        }
+        let advice = self
+            .real_time
+            .as_ref()
+            .unwrap_or(&self.simulation)
+            .advise_staff();
+        write!(f, "For the course staff: {advice}")
     }
 }
 
@@ -218,11 +271,11 @@ pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Re
         RunResult::Failed(mut reason) => {
             if let RunPurpose::ReplacingInconclusive(limit @ SimulatorLimit { .. }) = &run.purpose {
                 if test.is_simulated {
-                    bail!(UngradableTest(format!(
-                        "  test: {}\n  {limit}\n  \
-                         it failed in real time, where its measurements are unreliable",
-                        test.problem
-                    )));
+                    bail!(UngradableTest {
+                        problem: test.problem,
+                        simulation: limit.clone(),
+                        real_time: None,
+                    });
                 }
                 reason.output += &format!("\nnote: {limit}");
             }
@@ -257,21 +310,25 @@ pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Re
             // An endless loop often ends like this, and would do so in every regrade.
             if let PossibleMachineFailure {
                 failure,
-                is_policy_limit: true,
+                obstacle: Obstacle::PolicyLimit,
                 ..
             } = real_time
             {
                 return Ok(NextAction::Record(Err(failure.clone())));
             }
-            bail!(UngradableTest(format!(
-                "  test: {}\n  {limit}\n  in real time, {real_time}",
-                test.problem
-            )))
+            bail!(UngradableTest {
+                problem: test.problem,
+                simulation: limit.clone(),
+                real_time: Some(real_time.clone()),
+            })
         }
         (RunPurpose::ReplacingInconclusive(replaced), _) => {
-            bail!("{replaced}, and then {inconclusive}. {INCONCLUSIVE_REGRADE_ADVICE}")
+            bail!(
+                "{replaced}, and then {inconclusive}. {}",
+                inconclusive.advise_staff()
+            )
         }
-        _ => bail!("{inconclusive}. {INCONCLUSIVE_REGRADE_ADVICE}"),
+        _ => bail!("{inconclusive}. {}", inconclusive.advise_staff()),
     };
     Ok(NextAction::Rerun(PlannedRun {
         seeds: replacement_seeds,
@@ -299,7 +356,8 @@ mod tests {
 
     fn simulator_limit() -> Inconclusive {
         Inconclusive::SimulatorLimit {
-            cause: "it spins at raft.rs:7".to_string(),
+            cause: "it spins".to_string(),
+            line: Some("raft.rs:7".to_string()),
         }
     }
 
@@ -307,7 +365,7 @@ mod tests {
         Inconclusive::PossibleMachineFailure {
             failure: "it hung".into(),
             cause: "the machine was busy".to_string(),
-            is_policy_limit: false,
+            obstacle: Obstacle::Machine,
         }
     }
 
@@ -376,9 +434,9 @@ mod tests {
                     Ok(action) => panic!("{run:?} decided the test: {action:?}"),
                     Err(error) => {
                         let advice = if error.is::<UngradableTest>() {
-                            "it spins at raft.rs:7"
+                            "If the code at raft.rs:7 loops"
                         } else {
-                            INCONCLUSIVE_REGRADE_ADVICE
+                            ". Regrade on a "
                         };
                         assert!(error.to_string().contains(advice), "{error}");
                         errors += 1;
@@ -387,6 +445,30 @@ mod tests {
             }
         }
         assert!(errors > 9, "{errors}");
+    }
+
+    #[test]
+    fn a_slow_simulation_under_a_low_thread_limit_blames_the_limit_and_no_loop() {
+        let slow = Inconclusive::SimulatorLimit {
+            cause: "seed 1 had not finished after 60 s".to_string(),
+            line: None,
+        };
+        let run = PlannedRun {
+            purpose: RunPurpose::ReplacingInconclusive(slow),
+            ..REAL_TIME_RUN
+        };
+        let at_limit = Inconclusive::PossibleMachineFailure {
+            failure: "no thread".into(),
+            cause: "it was at the limit of 100 threads".to_string(),
+            obstacle: Obstacle::LowThreadLimit,
+        };
+        let error = next_action_after_run(&run, RunResult::Inconclusive(at_limit)).unwrap_err();
+        let message = error.to_string();
+        assert!(
+            message.contains("Raise the limit on processes"),
+            "{message}"
+        );
+        assert!(!message.contains("loop"), "{message}");
     }
 
     #[test]
@@ -435,7 +517,7 @@ mod tests {
         let at_limit = Inconclusive::PossibleMachineFailure {
             failure: "no memory".into(),
             cause: String::new(),
-            is_policy_limit: true,
+            obstacle: Obstacle::PolicyLimit,
         };
         let recheck = expect_rerun(&REAL_TIME_RUN, at_limit);
         let action = next_action_after_run(&recheck, RunResult::Inconclusive(simulator_limit()));

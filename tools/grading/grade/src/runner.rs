@@ -18,7 +18,7 @@ use std::time::Duration;
 
 /// The lowest thread limit under which tests are run in real time. It leaves room for a correct
 /// solution that starts a thread for each RPC.
-const MIN_REAL_TIME_THREAD_LIMIT: u64 = 300;
+pub const MIN_REAL_TIME_THREAD_LIMIT: u64 = 300;
 
 /// The result of one test process, and the text that it printed. `P` is the type that holds the
 /// details of a passed test.

@@ -6,7 +6,9 @@ use crate::cpu_contention::ContentionMonitor;
 use crate::hidden_tests::{HiddenFeedback, is_hidden_test};
 use crate::options::{Clock, Options};
 use crate::pause_monitor::PauseMonitor;
-use crate::plan::{Inconclusive, NextAction, PlannedRun, RunPurpose, RunResult, next_action};
+use crate::plan::{
+    Inconclusive, NextAction, Obstacle, PlannedRun, RunPurpose, RunResult, next_action,
+};
 use crate::reached_limit::ReachedLimit;
 use crate::report::reproduce;
 use crate::results::{PassedRun, Reason};
@@ -258,6 +260,7 @@ impl GradingJob {
                     print_line(&cause);
                     return Ok(RunResult::Inconclusive(Inconclusive::SimulatorLimit {
                         cause,
+                        line: None,
                     }));
                 }
                 Err(failure) => {
@@ -306,17 +309,15 @@ impl GradingJob {
             return RunResult::Inconclusive(Inconclusive::PossibleMachineFailure {
                 failure: reason,
                 cause,
-                is_policy_limit: false,
+                obstacle: Obstacle::Machine,
             });
         }
         if is_simulator_limit {
-            let mut cause = reason.text.lines().next().unwrap_or_default().to_string();
-            if may_show_messages(&self.options, test)
-                && let Some(line) = find_solution_line(&failure.to_string())
-            {
-                cause += &format!("; see {}", summarize_message(line));
-            }
-            return RunResult::Inconclusive(Inconclusive::SimulatorLimit { cause });
+            let cause = reason.text.lines().next().unwrap_or_default().to_string();
+            let line = find_solution_line(&failure.to_string())
+                .filter(|_| may_show_messages(&self.options, test))
+                .map(summarize_message);
+            return RunResult::Inconclusive(Inconclusive::SimulatorLimit { cause, line });
         }
         // Students cannot replay a test that they do not have.
         if !is_hidden_test(test) {
@@ -373,19 +374,21 @@ fn run_in_real_time(
         Err(failure) => failure,
     };
     let machine_cause = runner.describe_machine_cause(&failure, &output, Clock::Real);
-    let limit =
-        ReachedLimit::find(&failure, &output, runner.options).filter(|_| machine_cause.is_none());
+    let reached = ReachedLimit::find(&failure, &output, runner.options);
+    let limit = reached.filter(|_| machine_cause.is_none());
     let limit_cause = limit
         .filter(|_| CAN_SIMULATE)
         .map(|limit| format!("it was at {limit}"));
     let disturbance = pause.or_else(|| monitor.describe_contention());
-    let is_policy_limit = match limit {
-        Some(ReachedLimit::Memory { .. }) => true,
-        // Threads also pile up on a busy machine.
-        Some(ReachedLimit::Threads { .. }) => {
-            disturbance.is_none() && runner.describe_low_thread_limit().is_none()
+    let obstacle = match reached {
+        Some(ReachedLimit::Threads { .. }) if runner.describe_low_thread_limit().is_some() => {
+            Obstacle::LowThreadLimit
         }
-        None => false,
+        _ if machine_cause.is_some() => Obstacle::Machine,
+        Some(ReachedLimit::Memory { .. }) => Obstacle::PolicyLimit,
+        // Threads also pile up on a busy machine.
+        Some(ReachedLimit::Threads { .. }) if disturbance.is_none() => Obstacle::PolicyLimit,
+        _ => Obstacle::Machine,
     };
     let machine_problem = machine_cause.or(limit_cause).or(disturbance);
     let reason = explain_failure(runner.options, test, &failure, &output, limit);
@@ -395,7 +398,7 @@ fn run_in_real_time(
         Some(cause) => RunResult::Inconclusive(Inconclusive::PossibleMachineFailure {
             failure: reason,
             cause,
-            is_policy_limit,
+            obstacle,
         }),
         None => RunResult::Failed(reason),
     })
