@@ -283,6 +283,7 @@ impl ClassRun<'_> {
                 revision: journal.rules_revision,
                 max_points: self.scheme.points_with_extra_credit,
             },
+            run: journal.run,
             policy: self.data.policy,
             grade_book: self.data.grade_book,
             scheme: self.scheme,

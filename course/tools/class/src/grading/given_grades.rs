@@ -4,7 +4,7 @@
 //! still noticed after any number of runs with open questions.
 
 use crate::grading::applied_corrections::{Column, Correction};
-use crate::grading::grades::{Grade, GradingScheme, Status};
+use crate::grading::grades::{Grade, GradingScheme, Status, round};
 use crate::import::autolab_export::AutolabGradeExport;
 use crate::import::grade_book::{GradeBook, is_same_score};
 use crate::ledger::attempt::Attempt;
@@ -22,6 +22,8 @@ pub struct GivenGrades<'a> {
     /// The grades by student name. Only this field is stored.
     pub students: BTreeMap<String, GivenGrade>,
     pub rules: ClassRules,
+    /// The number of the current run.
+    pub run: u32,
     pub policy: &'a LatePolicy,
     pub grade_book: Option<&'a GradeBook<'a>>,
     pub scheme: &'a GradingScheme,
@@ -57,7 +59,12 @@ pub struct GivenGrade {
 struct GradeBasis {
     rules: ClassRules,
     corrections: BTreeSet<Correction>,
+    /// The sum of the adjustment and Autolab's tweak.
     adjustment: f64,
+    /// Whether the release that gave the grade asked about an adjustment whose points had changed.
+    /// Releases up to 758d7dbd did not.
+    #[serde(default)]
+    has_reviewed_adjustment: bool,
     /// The serial number of the graded upload.
     graded_serial: Option<u32>,
     /// The serial number of the student's most recently downloaded upload.
@@ -201,6 +208,47 @@ impl GivenGrades<'_> {
             .is_some_and(|old| old.solution_hash != self.describe_basis(record).solution_hash)
     }
 
+    /// Returns the student's last points if they were not these `unadjusted` points with the
+    /// adjustment of that time, or if that adjustment is unknown.
+    pub fn find_other_unadjusted_points(
+        &self,
+        record: &StudentRecord,
+        unadjusted: f64,
+    ) -> Option<f64> {
+        let previous = self.find(&record.name)?;
+        let is_unchanged = previous.basis.as_ref().is_some_and(|old| {
+            round((unadjusted + old.adjustment).max(0.0)) == round(previous.points)
+        });
+        (!is_unchanged).then_some(previous.points)
+    }
+
+    /// Returns whether an earlier release may have kept the student's adjustment although the
+    /// `unadjusted` points changed. `adjusted_in_run` is the first run that read the adjustment.
+    ///
+    /// Those releases recorded only the scores, and only until the grade book showed the last one.
+    pub fn may_have_kept_outdated_adjustment(
+        &self,
+        record: &StudentRecord,
+        adjusted_in_run: u32,
+        unadjusted: f64,
+    ) -> bool {
+        let Some((previous, old)) = self.find(&record.name).zip(self.basis(record)) else {
+            return false;
+        };
+        if old.has_reviewed_adjustment || old.adjustment == 0.0 {
+            return false;
+        }
+        let unadjusted_grade = self.scheme.to_grade(unadjusted);
+        let mut earlier_scores = previous.expected_scores.iter().rev().skip(1);
+        let had_other_points = earlier_scores.any(|&one| !is_same_score(one, unadjusted_grade));
+        // The score in the grade book may already have included the adjustment.
+        let has_changed_since_import = adjusted_in_run + 1 < self.run
+            && self.may_have_other_score(record.student, &record.name);
+        had_other_points
+            || has_changed_since_import
+            || is_more(previous.points, self.scheme.points_with_extra_credit)
+    }
+
     /// Returns the student's last points if they exceed `points`, and no decision explains that.
     pub fn find_unexplained_drop(&self, record: &StudentRecord, points: f64) -> Option<f64> {
         let previous = self
@@ -238,6 +286,7 @@ impl GivenGrades<'_> {
             rules: self.rules,
             corrections: Correction::list(record),
             adjustment: record.adjustment().unwrap_or_default() + record.tweak(),
+            has_reviewed_adjustment: true,
             graded_serial: graded.map(Attempt::serial),
             last_serial: record
                 .attempts

@@ -4,6 +4,7 @@
 //! This module does not use the code that chooses which attempt counts, so it also catches that
 //! code's mistakes.
 
+mod adjustment;
 mod course_system;
 mod notes;
 mod uploads;
@@ -142,28 +143,6 @@ impl GradeReview<'_> {
         };
         is_new_since(&self.record.attempts, attempt, last_seen_run, self.lab)
             && attempt.has_solution(self.lab)
-    }
-
-    fn check_adjustment(&self) -> Result<(), Doubt> {
-        if let Some(adjustment) = &self.record.corrections.adjustment
-            && let Some(graded) = self.record.graded_attempt()
-            && adjustment.value != 0.0
-            && self.is_unseen(graded, adjustment)
-        {
-            let points = adjustment.value;
-            let fact = format!(
-                "the adjustment of {points:+} points was written before {} arrived",
-                graded.file
-            );
-            let readings = [
-                self.reading("the adjustment also applies to the new upload")
-                    .with_cell("adjustment", points),
-                self.reading("the adjustment no longer applies")
-                    .with_cell("adjustment", 0),
-            ];
-            return Err(Doubt::new(fact, readings));
-        }
-        Ok(())
     }
 
     fn check_previous_run(&self) -> Result<(), Doubt> {

@@ -20,9 +20,11 @@ use std::sync::LazyLock;
 /// returns.
 const EXCUSED_MARKS: [&str; 4] = ["ex", "excused", "exempt", "exempted"];
 
-/// The placeholders that grade books show instead of a missing grade, in the form that
-/// [`normalize_name`] returns. That function turns a dash into the empty string.
-const NO_GRADE_MARKS: [&str; 2] = ["", "inprogress"];
+/// The characters that grade books show instead of a missing grade.
+const DASHES: [char; 3] = ['-', '–', '—'];
+
+/// Blackboard's placeholder for an attempt that was not submitted, in the same form as the words.
+const IN_PROGRESS_MARK: &str = "inprogress";
 
 /// The placeholders for an attempt that has no grade yet, in the same form.
 const NEEDS_GRADING_MARKS: [&str; 2] = ["needsgrading", "needsmarking"];
@@ -46,7 +48,7 @@ pub enum ExistingGrade {
     Empty,
     Number(f64),
     Excused,
-    /// Text that is neither a number nor a known mark. It could mean "excused" in another language.
+    /// Text that is neither a number nor a known mark. It could be a grade, or mean "excused".
     Unrecognized(String),
 }
 
@@ -164,7 +166,10 @@ impl<'a> GradeBook<'a> {
             ExistingGrade::Number(number)
         } else if EXCUSED_MARKS.contains(&word.as_str()) {
             ExistingGrade::Excused
-        } else if NO_GRADE_MARKS.contains(&word.as_str()) || self.needs_grading(student) {
+        } else if text.trim_matches(DASHES).is_empty()
+            || word == IN_PROGRESS_MARK
+            || self.needs_grading(student)
+        {
             ExistingGrade::Empty
         } else {
             ExistingGrade::Unrecognized(text.to_string())

@@ -278,15 +278,18 @@ impl LedgerBuilder<'_> {
             && record.doubt.is_none()
             && record.would_get_grade()
         {
-            let fact = format!("the grade book has {text:?}, which may mean excused");
+            let fact = format!(
+                "the grade book has {text:?}, which is neither a plain number nor a known mark"
+            );
             let read_as = |condition, value| {
                 Reading::about_student(condition, &record.name).with_cell("excused", value)
             };
             let readings = [
                 read_as("the student is excused", "yes"),
-                read_as("the student is not excused", "no"),
+                read_as("the computed grade replaces it", "no"),
             ];
-            record.doubt = Some(Doubt::new(fact, readings));
+            let advice = "If it is a grade that stays, write it in the roster as a plain number.";
+            record.doubt = Some(Doubt::new(fact, readings).with_advice(advice));
         }
         record
     }

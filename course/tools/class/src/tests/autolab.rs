@@ -76,7 +76,7 @@ fn write_corrections(class: &TestClass, lines: &str) {
 }
 
 #[test]
-fn autolabs_totals_equal_the_grades_and_the_penalty_applies_once() {
+fn the_imported_scores_leave_the_penalty_to_autolab_and_make_up_for_any_difference() {
     let students = [
         ("a", Some(-HOUR)),
         ("b", Some(HOUR)),

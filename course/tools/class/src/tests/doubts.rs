@@ -158,7 +158,9 @@ fn an_attempt_that_only_the_grade_book_shows_gets_a_note() {
     class.run_expecting_note(&[], "shows an attempt");
     class.submit_to_blackboard("abell", "2026-12-01-21-00-00", 8);
     for _ in 0..2 {
-        class.run(&[]).unwrap();
+        let output = class.run(&[]).unwrap();
+        assert!(!output.contains("shows an attempt"), "{output}");
+        assert_eq!(class.points(), ["8"]);
     }
 }
 
@@ -198,7 +200,7 @@ fn a_correction_that_is_changed_or_deleted_is_a_decision() {
         ("abell,1", "10"),
         ("", "9"),
         ("abell,,-2", "7"),
-        ("abell,1,-2", "8"),
+        ("abell,,-1", "8"),
     ] {
         class.write_corrections(format!("student,extension,adjustment\n{line}"));
         class.run(&LATE_RULE_ARGS).unwrap();

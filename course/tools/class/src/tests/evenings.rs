@@ -407,11 +407,3 @@ fn every_run_ends_with_the_true_grades_or_with_a_question() {
         assert!(counts.caught_mistakes > 0, "{counts:?}");
     }
 }
-
-/// In these evenings, a correction or an earlier worksheet had settled the original's lateness.
-#[test]
-fn a_later_copy_in_moodle_keeps_the_grade() {
-    for seed in [348, 628] {
-        GradingSession::simulate(seed, &mut OutcomeCounts::default());
-    }
-}

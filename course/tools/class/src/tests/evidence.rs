@@ -177,6 +177,41 @@ fn a_replaced_uploads_late_status_holds_only_while_moodles_deadline_does() {
 }
 
 #[test]
+fn a_later_copy_in_moodle_is_as_late_as_its_corrected_original() {
+    let worksheet = |delay, time| moodle_worksheet(&format!("Submitted - {delay} late"), time);
+    let class = TestClass::new(&worksheet("1 day 10 hours", "3.12.2026 10:00"));
+    class.submit_solution("Ben Cole_2_assignsubmission_file/a.tar", 10);
+    let class = class.after_listing(&["--late-rule"]);
+    class.append_correction(&[("student", "Ben Cole"), ("days late", "1")]);
+    class.run(&[]).unwrap();
+    class.write(
+        "roster.csv",
+        worksheet("2 days 10 hours", "4.12.2026 10:00"),
+    );
+    class.submit_solution("Ben Cole_2_assignsubmission_file/b.tar", 10);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["9"]);
+}
+
+#[test]
+fn a_later_copy_in_moodle_keeps_the_limit_that_an_earlier_status_set() {
+    let worksheet = |delay, time| moodle_worksheet(&format!("Submitted - {delay} late"), time);
+    let class = TestClass::new(&worksheet("10 hours 1 min", "2.12.2026 10:00"));
+    class.submit_solution("Ben Cole_2_assignsubmission_file/a.tar", 10);
+    class.submit("Ben Cole_2_assignsubmission_file/write-up.pdf", 1);
+    class.write_corrections("student,extension\nBen Cole,1\n");
+    class.run(&LATE_RULE_ARGS).unwrap();
+    assert_eq!(class.points(), ["10"]);
+    class.write(
+        "roster.csv",
+        worksheet("2 days 10 hours", "4.12.2026 10:00"),
+    );
+    class.submit_solution("Ben Cole_2_assignsubmission_file/b.tar", 10);
+    class.run(&[]).unwrap();
+    assert_eq!(class.points(), ["10"]);
+}
+
+#[test]
 fn days_late_for_a_write_up_do_not_make_the_code_late() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit(ON_TIME_FILE, 10);

@@ -165,6 +165,18 @@ fn an_excused_mark_is_never_overwritten() {
 }
 
 #[test]
+fn a_cell_that_cannot_be_read_is_never_overwritten() {
+    for cell in ["３０．５", "7/10", "85%", "(7)", "?", "✓"] {
+        let roster = format!("Name,Lab 2A\na,{cell}\nb,-\n");
+        let class = TestClass::with_files(&roster, &["a/raft.rs", "b/raft.rs"]);
+        class.run_expecting_question(&[], "neither a plain number nor a known mark");
+        assert_eq!(class.column("grades.csv", 1), [cell, "0"]);
+        let import = format!("imports/{}", class.imports()[0]);
+        assert_eq!(class.column(&import, 0), ["b"]);
+    }
+}
+
+#[test]
 fn the_feedback_ends_with_the_calculation_of_the_grade() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_to_blackboard("bcole", "2026-12-03-10-00-00", 5);
