@@ -35,7 +35,7 @@ help-course: help-students
 .PHONY: starter-check handin-check page-check systems-check arm-check e2e gradescope-check
 .PHONY: gallery mutants right full-check bench memory bench-porcupine
 
-# `deprecated_in_future` finds a deprecation before the release of Rust that starts to warn about it.
+# `deprecated_in_future` finds a deprecation before any release of Rust warns about it.
 STRICT_LINTS = $(addprefix -D ,warnings deprecated_in_future missing_docs rust_2018_idioms \
   unused_qualifications clippy::dbg_macro clippy::todo clippy::unwrap_used)
 LINT = $(CARGO) clippy --workspace --all-targets -- $(STRICT_LINTS) && \
