@@ -8,10 +8,6 @@
 lanes_folder=$PWD/target/ci
 failures_file=$lanes_folder/failures
 lane_pids=()
-skipped_file=$lanes_folder/skipped
-
-# A slow machine needs twice as long as a fast one, so no optional command starts after this time.
-OPTIONAL_DEADLINE_SECONDS=$((38 * 60))
 
 # Empties the folder for the lanes' files, and makes sure that no lane outlives this script.
 prepare_lanes() {
@@ -51,23 +47,15 @@ run_timed() {
 }
 
 # run_lane LANE NICENESS: runs the commands on standard input, and skips comments. A backslash at
-# the end of a line continues the command. The commands after the line `OPTIONAL:` run only if there
-# is time, but their failures count like any other.
+# the end of a line continues the command.
 run_lane() {
   local lane=$1
   local niceness=$2
   local start_time=$SECONDS
-  local is_optional=no
   local command
   # shellcheck disable=SC2162 # Without -r, `read` joins the continued lines.
   while read command; do
-    if [[ -z $command || $command = '#'* ]]; then
-      continue
-    elif [[ $command = OPTIONAL: ]]; then
-      is_optional=yes
-    elif [[ $is_optional = yes && $SECONDS -gt $OPTIONAL_DEADLINE_SECONDS ]]; then
-      echo "$command" >>"$skipped_file"
-    else
+    if [[ -n $command && $command != '#'* ]]; then
       run_timed "$lane" "$niceness" "$command"
     fi
   done
@@ -106,13 +94,6 @@ wait_for_lanes() {
     wait "$pid" || echo "a lane stopped before its last command" >>"$failures_file"
   done
   lane_pids=()
-}
-
-list_skipped_commands() {
-  if [ -s "$skipped_file" ]; then
-    echo "CI: there was no time for these optional commands, so they were NOT run:"
-    sed 's/^/  /' "$skipped_file"
-  fi
 }
 
 # Exits with code 1 if any command has failed so far.

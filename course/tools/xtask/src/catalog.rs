@@ -34,8 +34,6 @@ pub struct Check<'a> {
     /// FEATURE/NAME.
     pub name: String,
     pub description: String,
-    /// Whether the check takes too long for CI's slice.
-    pub is_slow: bool,
     definition: Definition<'a>,
 }
 
@@ -83,7 +81,6 @@ impl<'a> Catalog<'a> {
             checks.push(Check {
                 name: solution.name.clone(),
                 description: solution.description.clone(),
-                is_slow: solution.is_slow,
                 definition: Definition::Solution(solution),
             });
         }
@@ -97,7 +94,6 @@ impl<'a> Catalog<'a> {
             checks.push(Check {
                 name,
                 description: script.description.clone(),
-                is_slow: script.is_slow,
                 definition: Definition::Script(script),
             });
         }
@@ -105,7 +101,6 @@ impl<'a> Catalog<'a> {
             checks.push(Check {
                 name: check.name.to_string(),
                 description: check.description.to_string(),
-                is_slow: check.is_slow,
                 definition: Definition::Function(check.function),
             });
         }

@@ -28,12 +28,10 @@ use anyhow::Result;
 pub struct FunctionCheck {
     pub name: &'static str,
     pub description: &'static str,
-    /// Whether the check takes too long for CI's slice, or needs more than CI installs.
-    pub is_slow: bool,
     pub function: fn(&Context<'_>) -> Result<()>,
 }
 
-const fn quick(
+const fn check(
     name: &'static str,
     function: fn(&Context<'_>) -> Result<()>,
     description: &'static str,
@@ -41,149 +39,137 @@ const fn quick(
     FunctionCheck {
         name,
         description,
-        is_slow: false,
         function,
     }
 }
 
-const fn slow(
-    name: &'static str,
-    function: fn(&Context<'_>) -> Result<()>,
-    description: &'static str,
-) -> FunctionCheck {
-    FunctionCheck {
-        is_slow: true,
-        ..quick(name, function, description)
-    }
-}
-
 pub const FUNCTION_CHECKS: &[FunctionCheck] = &[
-    slow(
+    check(
         "autolab/e2e",
         autolab::check_autolab,
         "The reference solution earns all points in time in Autolab's image.",
     ),
-    slow(
+    check(
         "autolab/gradescope",
         autolab::check_gradescope,
         "Gradescope's scripts install the grader and grade each kind of upload.",
     ),
-    slow(
+    check(
         "autolab/gradescope-2d",
         autolab::check_gradescope_2d,
         "Gradescope's scripts grade part 2D, and give no points for skipped tests.",
     ),
-    quick(
+    check(
         "hunt/replays",
         hunt::check_replays,
         "A run is the same in a search as in the replay that records more details.",
     ),
-    quick(
+    check(
         "lint/javascript",
         languages::check_javascript,
         "New JavaScript passes ESLint, and tsc unless it is a test.",
     ),
-    quick(
+    check(
         "lint/patches",
         lint::check_patches,
         "Every patch applies, and names only tests that exist.",
     ),
-    quick(
+    check(
         "lint/python",
         languages::check_python,
         "New Python passes ruff, and mypy unless it is a test.",
     ),
-    quick(
+    check(
         "lint/shellcheck",
         lint::check_shell_scripts,
         "Every shell script passes shellcheck, and those for macOS need only sh.",
     ),
-    quick(
+    check(
         "platforms/aarch64",
         platforms::check_aarch64,
         "The two CPU-specific crates compile without warnings for Linux on aarch64.",
     ),
-    slow(
+    check(
         "platforms/arm-39-bits",
         platforms::check_arm_address_space,
         "Simulation works in the 39-bit address space of Raspberry Pi OS.",
     ),
-    slow(
+    check(
         "platforms/arm-same-runs",
         platforms::check_arm_determinism,
         "On aarch64, a seed gives the same run in any process and with either switcher.",
     ),
-    slow(
+    check(
         "platforms/arm-simulator",
         platforms::check_arm_simulator,
         "The simulator's tests and the harness's simulation tests pass on aarch64.",
     ),
-    quick(
+    check(
         "platforms/macos",
         platforms::check_macos,
         "The handout's crates compile without warnings for macOS.",
     ),
-    quick(
+    check(
         "platforms/musl",
         platforms::check_musl,
         "The handout's crates compile without warnings for Linux with musl.",
     ),
-    quick(
+    check(
         "platforms/oldest-rust",
         platforms::check_oldest_rust,
         "The whole workspace compiles with the oldest Rust that the README allows.",
     ),
-    quick(
+    check(
         "play/no-leader",
         play::check_starter_code,
         "The starter code elects no leader, and the page says so.",
     ),
-    quick(
+    check(
         "promises/api",
         promises::check_api,
         "Every library still has the public interface of the newest release.",
     ),
-    quick(
+    check(
         "promises/by-git",
         promises::check_git_dependency,
         "A program that depends on the five libraries by git URL compiles.",
     ),
-    quick(
+    check(
         "promises/store-data",
         promises::check_store_data,
         "The store serves the data folders of earlier releases.",
     ),
-    quick(
+    check(
         "promises/targets",
         promises::check_make_targets,
         "Every released make target exists and uses its variables.",
     ),
-    quick(
+    check(
         "starter/model",
         starter::check_model_answer,
         "The model answer has no warnings in the handout, with or without snapshots.",
     ),
-    quick(
+    check(
         "starter/next",
         starter::check_make_next,
         "make next shows one short failure and the next step, and make sim one summary.",
     ),
-    quick(
+    check(
         "starter/tar",
         starter::check_archive,
         "The handout is reproducible, and contains nothing from the reference solution.",
     ),
-    quick(
+    check(
         "starter/tests",
         starter::check_tests_fail_cleanly,
         "The starter code has no warnings, and its tests fail quickly with a message.",
     ),
-    quick(
+    check(
         "store/build-command",
         store::check_build_command,
         "The prompt's build command starts the new code, and stops if that fails.",
     ),
-    quick(
+    check(
         "wire-formats/correct-solution",
         wire_formats::check_correct_solution,
         "A correct solution passes the hunt in each wire format, which the hunt reads.",

@@ -54,8 +54,6 @@ pub enum Command {
         #[command(subcommand)]
         command: JudgeCommand,
     },
-    /// Runs a few of the checks that .ci/run does not name, chosen by the commit's hash
-    Slice(SliceOptions),
     /// Builds the Autolab image with Docker, and grades submissions in it
     Image {
         /// `reference`, or a check of the grader that earns no points
@@ -100,15 +98,6 @@ impl CheckOptions {
         }
         Ok(patterns)
     }
-}
-
-#[derive(Args)]
-pub struct SliceOptions {
-    /// The number of checks
-    pub count: usize,
-    /// Print the command without running it
-    #[arg(long)]
-    pub dry_run: bool,
 }
 
 #[derive(Subcommand)]

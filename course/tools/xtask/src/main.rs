@@ -18,7 +18,6 @@ mod process;
 mod progress;
 mod runner;
 mod settings;
-mod slice;
 mod surveys;
 mod workspace;
 
@@ -54,7 +53,6 @@ fn run(cli: Cli) -> Result<Outcome> {
     match cli.command {
         Command::Check(options) => check(&repository, &options),
         Command::Judge { command } => judge(&repository, command),
-        Command::Slice(options) => slice::run(&repository, &options),
         Command::Image { names } => runner::run_task(&repository, |context| {
             checks::autolab::grade_in_image(context, &names)
         }),

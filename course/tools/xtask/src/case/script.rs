@@ -4,15 +4,12 @@ use super::directive::{Directive, parse_directives, set_once};
 use crate::output::compile_regex;
 use anyhow::{Context as _, Result, bail, ensure};
 
-const KEYWORDS: [&str; 11] = [
-    "What", "Slow", "Base", "Set", "Type", "Refused", "Start", "Until", "Prints", "Lacks",
-    "Replays",
+const KEYWORDS: [&str; 10] = [
+    "What", "Base", "Set", "Type", "Refused", "Start", "Until", "Prints", "Lacks", "Replays",
 ];
 
 pub struct Script {
     pub description: String,
-    /// Whether the check takes too long for CI's slice.
-    pub is_slow: bool,
     pub steps: Vec<Step>,
 }
 
@@ -49,7 +46,6 @@ pub enum Assertion {
 #[derive(Default)]
 struct Parser {
     description: Option<String>,
-    slow_reason: Option<String>,
     steps: Vec<Step>,
     /// The command of a `Start` directive whose `Until` has not been read yet.
     started_line: Option<String>,
@@ -75,7 +71,6 @@ impl Script {
             description: parser
                 .description
                 .context("the What directive is missing")?,
-            is_slow: parser.slow_reason.is_some(),
             steps: parser.steps,
         })
     }
@@ -92,7 +87,6 @@ impl Parser {
         }
         match directive.keyword {
             "What" => set_once(&mut self.description, value)?,
-            "Slow" => set_once(&mut self.slow_reason, value)?,
             "Base" => self.steps.push(Step::EnterClone { solution: value }),
             "Set" => {
                 let (name, value) = value.split_once('=').context("expected Set: NAME=VALUE")?;

@@ -6,7 +6,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use std::path::{Path, PathBuf};
 
 const DEFAULT_BASE: &str = "right/frozen";
-const COMMON_KEYWORDS: [&str; 6] = ["What", "Slow", "Source", "Base", "Workspace", "Do"];
+const COMMON_KEYWORDS: [&str; 5] = ["What", "Source", "Base", "Workspace", "Do"];
 
 #[derive(Default)]
 pub struct Solution {
@@ -14,8 +14,6 @@ pub struct Solution {
     pub name: String,
     pub path: PathBuf,
     pub description: String,
-    /// Whether the check takes too long for CI's slice.
-    pub is_slow: bool,
     pub base: Base,
     /// The diff, which may be empty.
     pub diff: String,
@@ -115,7 +113,6 @@ impl Solution {
         let words = directive.value.split_whitespace().map(String::from);
         match directive.keyword {
             "Source" => {}
-            "Slow" => self.is_slow = true,
             "Do" => self.commands.push(value),
             "Run" => self.tests.push(ListedTest::parse(&value)?),
             "Hunt" => {

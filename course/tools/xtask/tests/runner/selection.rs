@@ -1,7 +1,6 @@
-//! Which checks run: patterns, the resumed full check, and CI's slice.
+//! Which checks run: patterns, and the resumed full check.
 
 use crate::repository::Repository;
-use std::collections::BTreeSet;
 use std::fs;
 
 #[test]
@@ -42,39 +41,4 @@ fn resuming_skips_only_what_passed_on_the_same_files() {
     assert_eq!(run_checks(), "fails\npasses\n");
     repository.commit();
     assert_eq!(run_checks(), "fails\npasses\n");
-}
-
-#[test]
-fn the_slice_depends_on_the_commit_and_leaves_out_fixed_and_slow_checks() {
-    let repository = Repository::new();
-    repository.write(".ci/run", "A=1 course/check lint \\\n  demo/fixed\n");
-    repository.write("course/checks/demo/fixed.check", "What: A.\nType: true");
-    repository.write("course/checks/demo/other.check", "What: B.\nType: true");
-    let slow_check = "What: C.\nSlow: It waits.\nType: true";
-    repository.write("course/checks/demo/slow.check", slow_check);
-
-    let everything = repository.run("slice 1000 --dry-run").output;
-    assert!(everything.contains(" demo/other"), "{everything}");
-    for name in ["demo/fixed", "demo/slow", "lint/"] {
-        assert!(!everything.contains(name), "{everything}");
-    }
-
-    let choose_slice = || repository.run("slice 5 --dry-run").output;
-    let mut slices = BTreeSet::new();
-    for _ in 0..3 {
-        repository.commit();
-        assert_eq!(choose_slice(), choose_slice());
-        slices.insert(choose_slice());
-    }
-    assert!(slices.len() > 1);
-}
-
-#[test]
-fn the_slice_runs_the_command_that_it_prints() {
-    let repository = Repository::new();
-    repository.write(".ci/run", "");
-    repository.write_script("course/check", "echo \"ran course/check $*\"; exit 1");
-    let run = repository.run("slice 3");
-    let printed = run.output.lines().nth(1).expect("a command").trim();
-    run.assert_fails(&format!("ran {printed}\n"));
 }
