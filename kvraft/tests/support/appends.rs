@@ -48,7 +48,7 @@ pub fn fault(value: &str, counts: &[usize]) -> Option<String> {
             harness::record::focus_on_repeated_text(&append);
             return Some(format!(
                 "duplicate element {append:?} in Append result\n  \
-                 client {client} appended it once, but the value has it again at byte {offset}"
+                 it was appended once, but the value has it again at byte {offset}"
             ));
         }
         if seq > next[client] {
@@ -57,7 +57,7 @@ pub fn fault(value: &str, counts: &[usize]) -> Option<String> {
                 harness::record::focus_on_text(&expected);
                 return Some(format!(
                     "wrong order for element {expected:?} in Append result\n  \
-                     client {client}'s later append {append:?} comes before it, at byte {offset}"
+                     the same client's later append {append:?} comes before it, at byte {offset}"
                 ));
             }
             let missing = report_missing_append(client, next[client]);
@@ -79,7 +79,7 @@ fn report_missing_append(client: usize, seq: usize) -> String {
     harness::record::focus_on_text(&append);
     format!(
         "missing element {append:?} in Append result\n  \
-         client {client} had completed this append before the get was called"
+         this append had completed before the get was called"
     )
 }
 
