@@ -45,10 +45,10 @@ async function testFailingOperationsRpcs() {
     summaryHas("reply to Sample.Get") && summaryHas("reached its handler"),
   );
   check("its arguments are shown", sectionsHave('GetArgs { key: "k", attempt: 2 }'));
-  check(
-    "the event history names the server",
-    /server 0 replied .* to client 7's Get/.test(textIn("event-history")),
-  );
+  const trace = textIn("event-history");
+  check("the trace names the operation", trace.includes(`Trace of client 7's get("k")`));
+  check("the trace names the server", /server 0 .*: .*replied/.test(trace));
+  check("the trace has its notes", trace.includes("when it replied, server 0 had"));
 }
 
 function testHandlerThatNeverReturns() {

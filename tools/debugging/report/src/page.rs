@@ -12,6 +12,7 @@ mod script;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::RpcKind;
 use crate::event_history::event::{Anchor, Event};
+use crate::event_history::trace_table::TraceTable;
 use crate::explain::client_requests;
 use crate::log_replay::{EncodedCommands, LogChange, ProgressChange, replay_logs};
 use crate::report_input::ReportInput;
@@ -159,7 +160,9 @@ fn report_json(
         .into_iter()
         .map(|(id, client)| (id.to_string(), client))
         .collect();
-    let events = &input.story.events;
+    let trace = input.story.trace.as_ref();
+    let trace_events = trace.map(TraceTable::to_events);
+    let events = trace_events.as_ref().unwrap_or(&input.story.events);
     let diagnosis = input.story.diagnosis.as_ref();
     let counterexamples = &analysis.servers.findings;
     let commands = record::with_rpcs(|rpcs, _| EncodedCommands::new(analysis, rpcs));
@@ -187,6 +190,8 @@ fn report_json(
         // The event history, and the number of events that it omits.
         "story": events.iter().map(event_json).collect::<Vec<Value>>(),
         "storyLeftOut": input.story.omitted_events,
+        // If "story" is the trace of an operation, its other lines. Otherwise null.
+        "trace": trace.map(|trace| json!({ "heading": trace.heading, "notes": trace.notes })),
         // The index in "story" of the event that the diagnosis points to, or null. The recording
         // shows that this event broke "rule", but not that the test would have passed without it.
         "cause": events.iter().position(|event| event.is_cause),

@@ -154,10 +154,11 @@ pub fn failure_summary(message: &str) -> String {
     }
 }
 
-/// Formats the event history as a list with times, or returns "" if it has no events.
+/// Formats the trace of the operation that went wrong, or else the event history as a list with
+/// times. Returns "" if there are no events.
 ///
 /// If `debug_command` is the result of `SimulatedRun::debug_command`, the
-/// list is followed by a command that stops in a debugger at the most relevant event.
+/// text is followed by a command that stops in a debugger at the most relevant event.
 pub fn format_event_history(
     analysis: &Analysis<'_>,
     history: &EventHistory,
@@ -166,7 +167,10 @@ pub fn format_event_history(
     if history.events.is_empty() {
         return String::new();
     }
-    let mut text = format_events(history, &select_events(history));
+    let mut text = match &history.trace {
+        Some(trace) if !history.are_events_hidden => format!("\n{trace}"),
+        _ => format_events(history, &select_events(history)),
+    };
     if history.needs_naming_hints {
         text += "\nSome RPCs could not be read, so fewer bugs can be diagnosed. See \
                  docs/reference/diagnoses.md.";

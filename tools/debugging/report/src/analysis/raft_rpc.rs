@@ -77,22 +77,6 @@ pub(crate) struct SentEntry {
     pub(crate) digest: Option<u64>,
 }
 
-impl SentEntry {
-    /// Whether `text` is one of the strings in the command, or consists of whole words of one.
-    pub(crate) fn mentions(&self, text: &str) -> bool {
-        contains_words(&self.command, text)
-    }
-}
-
-/// Whether `words` occurs in `text`, with a space or the end of `text` on both sides.
-pub(crate) fn contains_words(text: &str, words: &str) -> bool {
-    text.match_indices(words).any(|(start, _)| {
-        let before = &text[..start];
-        let after = &text[start + words.len()..];
-        (before.is_empty() || before.ends_with(' ')) && (after.is_empty() || after.starts_with(' '))
-    })
-}
-
 /// Which Raft RPC a request is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) enum RpcKind {

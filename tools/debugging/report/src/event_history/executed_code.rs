@@ -3,6 +3,7 @@
 use super::event::{Anchor, Event};
 use super::{EventHistory, ExecutedCode, has_diagnosis};
 use crate::analysis::diagnosis::Layer;
+use crate::analysis::text::format_time;
 use record::{Focus, Rpc, Segments};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -47,6 +48,13 @@ impl EventHistory {
         } else if self.is_on_suspect_server {
             let numbers = BTreeSet::from_iter(segments.leading_to(failed_segment));
             let line = describe("code that ran just before", numbers, "");
+            self.executed_code = line.map(ExecutedCode::BeforeFailure);
+        } else if let (Some(_), [event]) = (&self.trace, &self.events[..]) {
+            let server = event
+                .server
+                .map_or("the clerk".to_string(), |n| format!("server {n}"));
+            let label = format!("code that ran on {server} around {}", format_time(event.at));
+            let line = describe(&label, event_segments(&segments, event), "kvraft/");
             self.executed_code = line.map(ExecutedCode::BeforeFailure);
         } else if let Some(event) = self.main_event() {
             let line = describe("code that ran", event_segments(&segments, event), "");

@@ -1,9 +1,8 @@
 //! Finds the operation, command or hang that a failure concerns.
 
 use super::event::{Anchor, Event};
-use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::citation::Citation;
 use crate::analysis::inference::Analysis;
-use crate::explain::client_requests::{ClientRequest, final_request, return_time};
 use record::{ClusterEvents, CommandEvent, Focus, HistoryEntry};
 use std::collections::HashSet;
 use std::time::Duration;
@@ -11,23 +10,10 @@ use std::time::Duration;
 /// The maximum number of other events at the same index that are shown for a wrong command.
 const MAX_EVENTS_AT_SAME_INDEX: usize = 4;
 
-/// How many acknowledged writes are shown before a wrong get.
-const MAX_SHOWN_WRITES: usize = 2;
-
-/// If the failure concerns an operation, returns its position in the list of operations.
-pub(super) fn focused_operation(analysis: &Analysis<'_>) -> Option<usize> {
-    let is_focus =
-        |operation: &HistoryEntry| analysis.focus == Some(Focus::Operation(operation.id));
-    analysis.operations.iter().position(is_focus)
-}
-
-/// Returns the requests that were sent for the operation that the failure concerns.
-pub(super) fn focused_requests<'a>(analysis: &Analysis<'a>) -> Vec<&'a ClientRequest> {
-    let position = focused_operation(analysis);
-    let requests = analysis.recording.requests.iter();
-    requests
-        .filter(|request| Some(request.operation) == position)
-        .collect()
+/// Returns the operation that the failure concerns, if there is one.
+pub(super) fn focused_operation<'a>(analysis: &Analysis<'a>) -> Option<&'a HistoryEntry> {
+    let mut operations = analysis.recording.operations.iter();
+    operations.find(|operation| analysis.focus == Some(Focus::Operation(operation.id)))
 }
 
 /// Cites what the test objected to. The last citation is the failure itself, and the others are
@@ -36,44 +22,7 @@ pub(super) fn cite_failure(analysis: &Analysis<'_>) -> Vec<Citation> {
     if let Some(Focus::Mark(id)) = analysis.focus {
         return cite_command(&analysis.servers, id);
     }
-    let Some(position) = focused_operation(analysis) else {
-        return Vec::new();
-    };
-    let operation = &analysis.operations[position];
-    let mut citations = Vec::new();
-    if let Some(returned_at) = return_time(operation) {
-        let writes = select_preceding_writes(analysis, operation);
-        citations.extend(writes.into_iter().map(Citation::of_operation));
-        let request = final_request(&focused_requests(analysis), returned_at);
-        citations.extend(request.map(ClientRequest::cite_reply));
-    }
-    citations.push(Citation::of_operation(operation));
-    citations
-}
-
-/// Selects the last few relevant writes that were acknowledged before `read` was invoked.
-///
-/// A write is relevant if it has the value that the test complained about, or if it is in the same
-/// linearizability counterexample as `read`. Without a counterexample, it must have the same key.
-fn select_preceding_writes<'a>(
-    analysis: &'a Analysis<'_>,
-    read: &HistoryEntry,
-) -> Vec<&'a HistoryEntry> {
-    let mut counterexamples = analysis.servers.findings.iter();
-    let counterexample = counterexamples.find(|example| example.part.contains(&read.id));
-    let is_relevant = |write: &&HistoryEntry| {
-        let is_related = match counterexample {
-            Some(example) => example.part.contains(&write.id),
-            None => write.call.what.key() == read.call.what.key(),
-        };
-        write.call.what.written_value().is_some()
-            && write.ends_before(read.call.at)
-            && (is_related || analysis.writes_reported_value(write))
-    };
-    let mut writes: Vec<&HistoryEntry> = analysis.operations.iter().filter(is_relevant).collect();
-    // The value that the test complained about is always shown, however long ago it was written.
-    writes.sort_by_key(|write| (analysis.writes_reported_value(write), return_time(write)));
-    writes.split_off(writes.len().saturating_sub(MAX_SHOWN_WRITES))
+    Vec::from_iter(focused_operation(analysis).map(Citation::of_operation))
 }
 
 /// Cites the start or apply with this `id`, and the same server's previous event of that kind.

@@ -3,7 +3,6 @@
 //! This needs no checker, so it also works for a bug that none of them knows.
 
 use super::event::Event;
-use super::focus::{focused_operation, focused_requests};
 use super::subject::Subject;
 use super::wording::describe;
 use crate::analysis::citation::{CitableRpc, Citation, Entry};
@@ -11,7 +10,7 @@ use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::text::format_time;
 use record::CallSite;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::time::Duration;
 
 /// The events of one server's story.
@@ -40,10 +39,6 @@ enum Likeness {
         is_heartbeat: bool,
         is_answered: bool,
         is_granted: Option<bool>,
-    },
-    ClientRequest {
-        is_for_subject: bool,
-        is_answered: bool,
     },
     /// The address of the call site, which is shared by all calls from one place.
     Persist(*const CallSite),
@@ -131,8 +126,7 @@ impl Repetition {
     }
 }
 
-/// Cites the last that the subject had seen of each of its RPCs by the end of its period. The
-/// requests of the operation that failed are included, whichever server they went to.
+/// Cites the last that the subject had seen of each of its RPCs by the end of its period.
 fn collect_rpcs(analysis: &Analysis<'_>, subject: Subject) -> Vec<(Citation, Likeness)> {
     let Subject { server, end, .. } = subject;
     let latest = |later: Citation, earlier| if later.time() <= end { later } else { earlier };
@@ -160,13 +154,6 @@ fn collect_rpcs(analysis: &Analysis<'_>, subject: Subject) -> Vec<(Citation, Lik
             entries.push((citation, classify(rpc, false, Some(rpc.from), is_answered)));
         }
     }
-    for request in focused_requests(analysis) {
-        let likeness = Likeness::ClientRequest {
-            is_for_subject: request.server == Some(server),
-            is_answered: request.answered.is_some(),
-        };
-        entries.push((request.cite_reply(), likeness));
-    }
     entries
 }
 
@@ -191,15 +178,10 @@ fn collect_local_entries(analysis: &Analysis<'_>, server: usize) -> Vec<(Citatio
             Likeness::Unique(snapshot.at),
         ));
     }
-    let own_commands = digests_of_failed_write(analysis);
     for conversion in events.service_events.iter() {
-        let likeness = if own_commands.contains(&conversion.digest) {
-            Likeness::Unique(conversion.at)
-        } else {
-            Likeness::Conversion {
-                type_name: conversion.type_name,
-                is_encoding: conversion.is_encoding,
-            }
+        let likeness = Likeness::Conversion {
+            type_name: conversion.type_name,
+            is_encoding: conversion.is_encoding,
         };
         entries.push((Citation::of_conversion(conversion), likeness));
     }
@@ -209,20 +191,6 @@ fn collect_local_entries(analysis: &Analysis<'_>, server: usize) -> Vec<(Citatio
     }
     entries.retain(|(citation, _)| citation.server() == Some(server));
     entries
-}
-
-/// If the failure concerns a write, returns the digests of the commands that have its value.
-fn digests_of_failed_write(analysis: &Analysis<'_>) -> HashSet<u64> {
-    let call = focused_operation(analysis).map(|position| &analysis.operations[position].call);
-    let Some((call, value)) = call.and_then(|call| Some((call, call.what.written_value()?))) else {
-        return HashSet::new();
-    };
-    let later_rpcs = analysis.rpcs.iter().filter(|rpc| rpc.sent >= call.at);
-    later_rpcs
-        .flat_map(|rpc| rpc.entries.iter())
-        .filter(|entry| !value.is_empty() && entry.mentions(value))
-        .filter_map(|entry| entry.digest)
-        .collect()
 }
 
 /// Groups the entries that are alike.

@@ -1,11 +1,7 @@
 //! Chooses the server that a failure is about, and the period in which it went wrong.
 
-use super::focus::{focused_operation, focused_requests};
-use crate::analysis::client_request::ClientRequest;
 use crate::analysis::diagnosis::Diagnosis;
-
 use crate::analysis::inference::Analysis;
-use crate::explain::client_requests::{final_request, return_time};
 use crate::partitions::partition_changes;
 use record::Focus;
 use std::time::Duration;
@@ -60,36 +56,11 @@ impl Subject {
                 let last = last_delivery_before(analysis, server, Duration::MAX);
                 Some(since_last_delivery(server, last, end.max(last)))
             }
-            Some(Focus::Operation(_)) | None => Subject::of_operation(analysis).or_else(|| {
+            Some(Focus::Operation(_)) | None => {
                 let server = find_stuck_server(analysis)?;
                 Some(since_last_delivery(server, end, end))
-            }),
+            }
         }
-    }
-
-    /// Returns the server that answered the operation that failed. For an operation that hangs, it
-    /// is the one that took longest over a request, and the period is the whole wait.
-    fn of_operation(analysis: &Analysis<'_>) -> Option<Subject> {
-        let operation = &analysis.operations[focused_operation(analysis)?];
-        let requests = focused_requests(analysis);
-        let end_of = |request: &ClientRequest| request.answered.unwrap_or(analysis.end);
-        let duration = |request: &&ClientRequest| {
-            let arrived = request.arrived?;
-            Some(end_of(request).saturating_sub(arrived))
-        };
-        let Some(returned_at) = return_time(operation) else {
-            return Some(Subject {
-                server: requests.iter().copied().max_by_key(duration)?.server?,
-                begin: operation.call.at,
-                end: analysis.end,
-            });
-        };
-        let request = final_request(&requests, returned_at)?;
-        Some(Subject {
-            server: request.server?,
-            begin: request.arrived?,
-            end: end_of(request),
-        })
     }
 }
 

@@ -10,21 +10,22 @@ mod comparison;
 mod sent_log;
 mod steps;
 
-pub(crate) use comparison::{Divergence, Origin, OutOfOrderApply};
+pub(crate) use comparison::{Apply, Divergence, Origin, OutOfOrderApply};
+pub(crate) use sent_log::SentLog;
 
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::recording::Recording;
 use comparison::ApplyOrderCheck;
 use record::ServiceEvent;
-use sent_log::SentLog;
 use std::collections::HashSet;
 use std::time::Duration;
 
 /// The commands and snapshots that the key/value servers applied. There are none in Lab 2.
-#[derive(Default)]
 pub(crate) struct AppliedLogs<'a> {
     /// The commands that servers applied, in chronological order.
     commands: Vec<&'a ServiceEvent>,
+    /// Those of `commands` that running servers applied, with their possible indexes.
+    pub(crate) applies: Vec<Apply<'a>>,
     /// The snapshots that servers restored, in chronological order.
     restores: Vec<&'a ServiceEvent>,
     /// The first command that a server applied out of log order.
@@ -34,7 +35,7 @@ pub(crate) struct AppliedLogs<'a> {
     /// Whether every snapshot appears in the recording. That is the case if the servers encode
     /// their snapshots with labgob, or have taken none.
     pub(crate) are_snapshots_visible: bool,
-    sent: SentLog,
+    pub(crate) sent: SentLog,
     /// Whether every command is known to have been applied in log order.
     is_order_verified: bool,
 }
@@ -42,9 +43,6 @@ pub(crate) struct AppliedLogs<'a> {
 impl<'a> AppliedLogs<'a> {
     pub(super) fn new(recording: &'a Recording) -> AppliedLogs<'a> {
         let events = &recording.servers.service_events;
-        if events.iter().len() == 0 {
-            return AppliedLogs::default();
-        }
         let sent = SentLog::new(recording);
         let decoded = || events.iter().filter(|event| !event.is_encoding);
         let command_types: HashSet<&str> = decoded()
@@ -69,6 +67,7 @@ impl<'a> AppliedLogs<'a> {
         AppliedLogs {
             is_order_verified: !commands.is_empty() && unverified_steps.is_empty(),
             commands,
+            applies: comparison.into_applies(),
             restores,
             are_snapshots_visible,
             first_out_of_order_apply: first_out_of_order_apply.filter(|jump| {

@@ -4,8 +4,7 @@
 //! the public method there, and optimize all the code that it uses.
 
 use crate::analysis::recording::Recording;
-use crate::explain::client_requests::match_client_requests;
-use crate::explain::client_requests::own_commands::link_own_commands;
+use crate::explain::client_requests::{match_client_requests, tie_start_calls};
 use record::Focus;
 use std::time::Duration;
 
@@ -28,7 +27,7 @@ impl Recording {
             unresponsive: record::unresponsive_server(),
             ..recording
         };
-        record::with_rpcs(|recorded, _| link_own_commands(&mut recording, recorded));
+        tie_start_calls(&mut recording, record::with_rpcs(|rpcs, _| rpcs.dropped()));
         recording
     }
 }

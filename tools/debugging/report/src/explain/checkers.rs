@@ -5,17 +5,16 @@
 //! `analysis::facts` explains how much a message proves.
 
 mod applied_order;
-mod applied_state;
 mod applies;
 mod catch_up;
 mod clerks;
+mod duplicates;
 mod election_pace;
 mod elections;
 mod heartbeats;
-
 mod log_safety;
 mod missing_elections;
-mod operation_queries;
+mod missing_writes;
 mod replication;
 mod replies;
 mod request_ids;
@@ -24,11 +23,11 @@ mod service_evidence;
 #[cfg(test)]
 mod soundness_tests;
 mod split_votes;
+mod stuck_handlers;
 mod terms;
 #[cfg(test)]
 mod tests;
 mod thresholds;
-mod write_effects;
 
 use super::service_analysis::ServiceAnalysis;
 use super::unrelated::{ended_before_failed_wait, is_unrelated};
@@ -71,26 +70,20 @@ const KEY_VALUE_CHECKERS: &[ServiceChecker] = checkers! {
         "An operation goes wrong because it has the ID of an earlier one.",
     clerks::find_return_without_success:
         "A clerk returns before any server has reported success.",
-    clerks::find_acknowledged_uncommitted_write:
-        "A server acknowledges a write that is not committed.",
     replies::find_reply_before_own_entry:
-        "A handler replies before its own entry is applied, and a Get returns a wrong value.",
-    write_effects::find_write_without_effect:
-        "A server applies an acknowledged write, but the write has no effect.",
-    clerks::find_write_applied_twice:
+        "A handler reports success before its own entry is committed or applied.",
+    duplicates::find_write_applied_twice:
         "A retried write is applied twice, because its ID changed or the server did not detect it.",
-    clerks::find_stale_read:
-        "A Get misses a completed write, because its server was behind.",
-    applied_state::find_get_missing_write:
-        "A Get reads its value too early, or lacks a write whose entry its server has applied.",
+    missing_writes::find_get_missing_write:
+        "A Get lacks a write, because its server was behind, read too early or lost the write.",
     clerks::find_clerk_never_trying_leader:
         "A clerk keeps retrying the same servers and never tries the leader.",
-    applied_state::find_unanswered_applied_request:
+    stuck_handlers::find_unanswered_applied_request:
         "A handler keeps waiting after its server has applied the request.",
     restores::find_stall_after_snapshot:
         "A key/value server applies nothing after its Raft server acknowledged a snapshot.",
-    clerks::find_stuck_handler:
-        "A handler keeps waiting after its entry was committed or lost.",
+    stuck_handlers::find_stuck_handler:
+        "A handler keeps waiting after its entry was committed or lost, or `start` refused it.",
 };
 
 /// Checkers for behavior that is safe, but that prevents elections or agreement if it persists.
@@ -154,14 +147,17 @@ pub(crate) struct Findings {
 ///
 /// If `server_thread_failed` is set, the liveness checkers are skipped, because slow progress does
 /// not explain a panic in a server's thread.
-pub(crate) fn diagnose_failure(analysis: &Analysis<'_>, server_thread_failed: bool) -> Findings {
+pub(crate) fn diagnose_failure(
+    service: &ServiceAnalysis<'_, '_>,
+    server_thread_failed: bool,
+) -> Findings {
+    let analysis: &Analysis<'_> = service;
     let input = CheckerInput::new(analysis);
-    let service = ServiceAnalysis::new(analysis);
     let mut violations = Vec::new();
     let mut unrelated = Vec::new();
     for checker in SAFETY_CHECKERS.iter().chain(HEURISTIC_CHECKERS) {
         match checker.run(&input) {
-            Some(result) if is_unrelated(&service, &result.diagnosis, server_thread_failed) => {
+            Some(result) if is_unrelated(service, &result.diagnosis, server_thread_failed) => {
                 unrelated.push(result.diagnosis);
             }
             result => violations.extend(result),
@@ -182,14 +178,14 @@ pub(crate) fn diagnose_failure(analysis: &Analysis<'_>, server_thread_failed: bo
     let mut other_explanation = || {
         let mut service_results = KEY_VALUE_CHECKERS
             .iter()
-            .filter_map(|checker| checker.run(&service));
+            .filter_map(|checker| checker.run(service));
         service_results.next().or_else(|| {
             for result in liveness_checkers
                 .iter()
                 .filter_map(|checker| checker.run(&input))
             {
-                let is_over = ended_before_failed_wait(&service, &result.diagnosis)
-                    || (is_about_server && is_unrelated(&service, &result.diagnosis, false));
+                let is_over = ended_before_failed_wait(service, &result.diagnosis)
+                    || (is_about_server && is_unrelated(service, &result.diagnosis, false));
                 if !is_over {
                     return Some(blame_raft(result));
                 }

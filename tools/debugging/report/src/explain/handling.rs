@@ -2,6 +2,7 @@
 
 use super::client_requests::ClientRequest;
 use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::inference::Analysis;
 use crate::analysis::roles::RoleChange;
 use std::time::Duration;
 
@@ -23,27 +24,28 @@ impl HandlerRun {
             answered: request.answered?,
         })
     }
+}
 
-    /// Returns the server's role at `time`, if it is known.
-    pub(crate) fn role_at<'a>(
-        &self,
-        changes: &'a [RoleChange],
-        time: Duration,
-    ) -> Option<&'a RoleChange> {
-        changes
-            .iter()
-            .rfind(|change| change.server == self.server && change.at <= time)
+impl Analysis<'_> {
+    /// Returns the role in which `server` was last seen by `time`, unless it has crashed since.
+    pub(crate) fn role_at(&self, server: usize, time: Duration) -> Option<RoleChange> {
+        let started = self.incarnation_start_time(server, time)?;
+        let changes = self.role_changes();
+        let earlier = &changes[..changes.partition_point(|change| change.at <= time)];
+        let change = earlier.iter().rfind(|change| change.server == server)?;
+        (change.at >= started).then_some(*change)
     }
 
-    /// If this server had been replaced as leader without knowing it when it replied, cites the
-    /// first sign of the newest leader.
-    pub(crate) fn superseding_leader(&self, changes: &[RoleChange]) -> Option<Citation> {
-        let own_term = self.role_at(changes, self.answered)?.term;
-        let election = changes
-            .iter()
-            .filter(|change| change.at <= self.answered)
-            .filter(|change| change.is_leader() && change.term > own_term)
-            .max_by_key(|change| change.term)?;
-        Some(election.source)
+    /// Iterates over the changes of the term or role of `server` after `begin`, until `end`.
+    pub(crate) fn role_changes_of(
+        &self,
+        server: usize,
+        begin: Duration,
+        end: Duration,
+    ) -> impl Iterator<Item = &RoleChange> {
+        let changes = self.role_changes();
+        let later = &changes[changes.partition_point(|change| change.at <= begin)..];
+        let during = later.iter().take_while(move |change| change.at <= end);
+        during.filter(move |change| change.server == server)
     }
 }

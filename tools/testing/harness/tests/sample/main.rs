@@ -376,7 +376,7 @@ fn exchanges_messages() {
         call_get(0, &mut GetReply::default());
     }
     sleep(Duration::from_millis(20));
-    let get = harness::begin_operation("client 7", "get(\"k\")");
+    let get = harness::begin_operation("client 7", OpKind::Get("k".into()));
     net.enable("client to 0", false);
     call_get(1, &mut GetReply::default());
     net.enable("client to 0", true);

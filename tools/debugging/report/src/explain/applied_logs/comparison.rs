@@ -50,6 +50,15 @@ pub(crate) struct Divergence<'a> {
     pub(crate) second: &'a ServiceEvent,
 }
 
+/// One application of a command by a running server.
+pub(crate) struct Apply<'a> {
+    pub(crate) command: &'a ServiceEvent,
+    /// The log indexes that the command may have had, in ascending order.
+    pub(crate) indexes: Vec<u64>,
+    /// Whether the server had restored a snapshot since its previous command.
+    pub(crate) follows_snapshot: bool,
+}
+
 /// Checks the order in which the servers applied commands against the log that the RPCs show.
 ///
 /// A step is one application of a command by one server. The methods identify a step by its
@@ -85,6 +94,16 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
             comparison.narrow_indexes(previous, step);
         }
         comparison
+    }
+
+    pub(super) fn into_applies(self) -> Vec<Apply<'a>> {
+        let steps = self.steps.into_iter().zip(self.indexes);
+        let applies = steps.map(|(step, indexes)| Apply {
+            command: step.command,
+            indexes,
+            follows_snapshot: matches!(step.base, PriorState::Snapshot { .. }),
+        });
+        applies.collect()
     }
 
     fn digest(&self, step: usize) -> u64 {
@@ -203,7 +222,7 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
             self.steps[step..].iter().any(|later| {
                 later.command.thread == first.command.thread
                     && later.restarted_at == first.restarted_at
-                    && self.sent.is_newer_than(later.command.digest, restart)
+                    && self.sent.first_sent(later.command.digest) > Some(restart)
             })
         })
     }

@@ -1,39 +1,66 @@
 //! The commands that AppendEntries RPCs carried, whether or not they were committed.
 
 use crate::analysis::recording::Recording;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::time::Duration;
+
+/// An entry with a command, as the first AppendEntries with it showed it.
+pub(crate) struct SentCopy {
+    pub(crate) index: u64,
+    /// The entry's term, or the sender's if that could not be read.
+    pub(crate) term: u64,
+    pub(crate) sender: usize,
+    pub(crate) sent: Duration,
+}
 
 /// Every command that was sent at each log index. Commands are represented by their digests.
 ///
 /// Only the first entries of a long request are recorded, so some may be missing.
 #[derive(Default)]
-pub(super) struct SentLog {
-    indexes: HashMap<u64, BTreeSet<u64>>,
+pub(crate) struct SentLog {
+    /// The entries with each command, in chronological order.
+    pub(crate) copies: HashMap<u64, Vec<SentCopy>>,
     /// `None` stands for an entry without a command.
     commands: HashMap<u64, BTreeSet<Option<u64>>>,
-    first_sent_by_digest: HashMap<u64, Duration>,
 }
 
 impl SentLog {
     pub(super) fn new(recording: &Recording) -> SentLog {
         let mut log = SentLog::default();
+        let mut seen = HashSet::new();
         for rpc in &recording.rpcs {
             for (index, entry) in rpc.indexed_entries() {
+                if !seen.insert((index, entry.term, entry.digest)) {
+                    continue;
+                }
                 log.commands.entry(index).or_default().insert(entry.digest);
                 if let Some(digest) = entry.digest {
-                    log.indexes.entry(digest).or_default().insert(index);
-                    log.first_sent_by_digest.entry(digest).or_insert(rpc.sent);
+                    log.copies.entry(digest).or_default().push(SentCopy {
+                        index,
+                        term: entry.term.or(rpc.term).unwrap_or_default(),
+                        sender: rpc.from,
+                        sent: rpc.sent,
+                    });
                 }
             }
         }
         log
     }
 
+    /// Returns the entries with `command`, in chronological order.
+    pub(crate) fn copies_of(&self, command: u64) -> &[SentCopy] {
+        self.copies.get(&command).map_or(&[], Vec::as_slice)
+    }
+
     /// Returns the indexes at which `command` was sent, in ascending order.
     pub(super) fn indexes_of(&self, command: u64) -> Vec<u64> {
-        let indexes = self.indexes.get(&command).into_iter().flatten();
-        indexes.copied().collect()
+        let indexes = self.copies_of(command).iter().map(|copy| copy.index);
+        Vec::from_iter(BTreeSet::from_iter(indexes))
+    }
+
+    /// Whether any entry had no command.
+    pub(crate) fn has_no_ops(&self) -> bool {
+        self.commands.values().any(|sent| sent.contains(&None))
     }
 
     /// Iterates over the commands that were sent at `index`.
@@ -41,16 +68,9 @@ impl SentLog {
         self.commands.get(&index).into_iter().flatten().copied()
     }
 
-    /// Whether `command` was first sent after `time`.
-    pub(super) fn is_newer_than(&self, command: u64, time: Duration) -> bool {
-        self.first_sent_by_digest
-            .get(&command)
-            .is_some_and(|sent| *sent > time)
-    }
-
     /// Returns when `command` was first sent.
     pub(super) fn first_sent(&self, command: u64) -> Option<Duration> {
-        self.first_sent_by_digest.get(&command).copied()
+        Some(self.copies_of(command).first()?.sent)
     }
 
     /// Whether any entry at `index` was recorded.

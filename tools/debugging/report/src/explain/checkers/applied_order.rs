@@ -8,6 +8,7 @@ use crate::explain::applied_logs::{
     Divergence, Origin, OutOfOrderApply, find_snapshot_source, has_snapshot_by,
 };
 use crate::explain::service_analysis::ServiceAnalysis;
+use crate::explain::trace::WriteFault;
 use record::ServiceEvent;
 use std::time::Duration;
 
@@ -65,21 +66,14 @@ pub(super) fn find_skipped_or_repeated_entry(
 }
 
 /// Finds a key/value server that lost a write because it restored a snapshot from before that
-/// write. Only the write whose value the test found missing is considered.
+/// write. Only the write that a Get lacks is considered.
 ///
 /// A service may decode an old snapshot and then ignore it, so this is reported only for a write
 /// that is really missing.
 pub(super) fn find_rollback_to_old_snapshot(
     analysis: &ServiceAnalysis<'_, '_>,
 ) -> Option<Diagnosis> {
-    if analysis.test.is_repeated {
-        return None;
-    }
-    let write = analysis
-        .operations
-        .iter()
-        .rfind(|write| analysis.writes_reported_value(write))?;
-    let commands = analysis.command_digests_of_write(write);
+    let commands = analysis.trace()?.write_with(WriteFault::Missing)?.digests();
     let logs = analysis.applied_logs();
     let applies = |server| {
         logs.commands_applied_by(server)

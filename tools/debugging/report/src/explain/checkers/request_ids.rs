@@ -1,7 +1,6 @@
 //! Infers the request IDs that a solution uses for duplicate detection.
 
 use crate::explain::client_requests::{ClientRequest, IdFields};
-use labgob::Scalar;
 use record::HistoryEntry;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::mem::discriminant;
@@ -65,15 +64,4 @@ impl RequestIds {
     pub(super) fn has_sequence_field(&self, fields: &IdFields) -> bool {
         fields.iter().any(|(name, _)| self.is_sequence_field(name))
     }
-}
-
-/// Formats the fields of a request ID, as in "client 7, seq 5".
-pub(super) fn format_id_fields(fields: &[(String, Scalar)]) -> String {
-    let formatted = fields.iter().map(|(name, value)| match value {
-        // A negative integer was sign-extended.
-        Scalar::Number(number) => format!("{name} {}", *number as i128),
-        Scalar::Text(text) => format!("{name} {text:?}"),
-        other => format!("{name} {other:?}"),
-    });
-    formatted.collect::<Vec<_>>().join(", ")
 }

@@ -5,11 +5,13 @@ use super::service_evidence::{
 };
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::diagnosis::Diagnosis;
-use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::raft_rpc::RaftRpc;
 use crate::analysis::text::format_time;
 use crate::explain::applied_logs::OutOfOrderApply;
+use crate::explain::command_log::LogEntry;
 use crate::explain::service_analysis::ServiceAnalysis;
-use record::{HistoryEntry, ServiceEvent};
+use crate::explain::trace::Delivery;
+use record::ServiceEvent;
 use std::time::Duration;
 
 const RESTORE_RULE: &str =
@@ -43,21 +45,21 @@ pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Optio
     Some(diagnosis)
 }
 
-/// Explains that a server skipped `write`. It applied the later command `next` without having
-/// applied the write or restored a snapshot.
+/// Explains that a server skipped the write in `entry`. It applied the later command `next` without
+/// having applied the write or restored a snapshot.
 pub(super) fn diagnose_skipped_write(
     analysis: &ServiceAnalysis<'_, '_>,
-    write: &HistoryEntry,
+    entry: &LogEntry<'_>,
     next: &ServiceEvent,
 ) -> Diagnosis {
     let server = next.server;
     let started = analysis
         .incarnation_start_time(server, next.at)
         .unwrap_or_default();
-    let index = analysis.committed_index(write);
+    let index = entry.index;
     let snapshot = acknowledged_snapshots(analysis, server, started)
         .find(|rpc| rpc.has_arrived_by(next.at) && index.is_some() && rpc.index >= index);
-    let restart = analysis.last_restart(server, write.call.at, next.at);
+    let restart = analysis.last_restart(server, entry.call.at, next.at);
     let diagnosis = snapshot
         .map(diagnose_unrestored_snapshot)
         .unwrap_or_else(|| {
@@ -66,7 +68,7 @@ pub(super) fn diagnose_skipped_write(
                  write."
             );
             let unrecorded =
-                analysis.cite_unrecorded_entries(server, index, write.call.at..=next.at);
+                analysis.cite_unrecorded_entries(server, index, entry.call.at..=next.at);
             let replay_help =
                 "after a restart, the service must get the snapshot and every later entry again";
             Diagnosis::new(summary, STATE_MACHINE_RULE)
@@ -85,65 +87,40 @@ pub(super) fn diagnose_skipped_write(
 /// snapshot, and that has a request waiting.
 pub(super) fn find_stall_after_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
     let logs = analysis.applied_logs();
-    if !logs.are_snapshots_visible {
+    let pending = analysis.trace()?.pending()?;
+    let entry = pending.committed_entry(analysis.command_log())?;
+    let server = entry.call.server;
+    let started = analysis.incarnation_start_time(server, analysis.end)?;
+    let last = analysis
+        .command_log()
+        .applies_until(analysis, server, analysis.end)
+        .pop();
+    let since = last.map_or(started, |last| last.event.at);
+    let last_applied = last.map_or(Some(0), |last| last.index)?;
+    let snapshot = acknowledged_snapshots(analysis, server, since)
+        .find(|rpc| rpc.index > Some(last_applied))?;
+    let mut requests = analysis.rpcs.iter().filter(|rpc| rpc.from == server);
+    let index = entry.index?;
+    let commit = requests.find(|rpc| rpc.commit >= Some(index))?;
+    if !matches!(
+        analysis.delivery(entry, server, analysis.end),
+        Delivery::NotYet
+    ) || logs
+        .snapshots_restored_by(server, since, analysis.end)
+        .count()
+        > 0
+        || !is_stuck_since(analysis, &pending.operation.call, commit.sent)
+    {
         return None;
     }
-    analysis
-        .related_operations_where(|operation| operation.ret.is_none())
-        .find_map(|pending| {
-            let mut accepted = analysis.rpcs.iter().filter(|rpc| rpc.is_accepted());
-            let server = accepted.rfind(|rpc| rpc.is_from_leader())?.from;
-            let started = analysis.incarnation_start_time(server, analysis.end)?;
-            let last_command = logs
-                .commands_applied_by(server)
-                .last()
-                .filter(|c| c.at >= started);
-            let since = last_command.map_or(started, |command| command.at);
-            let last_applied = last_command.map_or(Some(0), |c| logs.highest_index(c))?;
-            if logs
-                .snapshots_restored_by(server, since, analysis.end)
-                .count()
-                > 0
-            {
-                return None;
-            }
-            let snapshot = acknowledged_snapshots(analysis, server, since)
-                .find(|rpc| rpc.index > Some(last_applied))?;
-            let commit = find_commit_of_new_command(analysis, server, snapshot.answered?)?;
-            let is_waiting_here = pending
-                .requests
-                .iter()
-                .any(|request| request.server == Some(server) && request.arrived > Some(since));
-            if !is_waiting_here || !is_stuck_since(analysis, &pending.operation.call, commit.sent) {
-                return None;
-            }
-            let diagnosis = diagnose_unrestored_snapshot(snapshot)
-                .with_evidence(commit.cite_request())
-                .note(format!(
-                    "by {}, its service had decoded neither that snapshot nor any later entry",
-                    format_time(analysis.end)
-                ))
-                .help("check that neither Raft's applier nor the service's apply loop is blocked");
-            Some(diagnosis)
-        })
-}
-
-/// Returns a request in which `leader` announced that it had committed a command that it created
-/// after `since`.
-fn find_commit_of_new_command<'a>(
-    analysis: &'a ServiceAnalysis<'_, '_>,
-    leader: usize,
-    since: Duration,
-) -> Option<&'a RaftRpc> {
-    let requests = || {
-        let rpcs = analysis.rpcs.iter();
-        rpcs.filter(move |rpc| rpc.from == leader && rpc.sent > since)
-    };
-    let term = requests().rfind(|rpc| rpc.kind == RpcKind::Append)?.term;
-    let (index, _) = requests()
-        .flat_map(RaftRpc::indexed_entries)
-        .find(|(_, entry)| entry.term == term && !entry.command.is_empty())?;
-    requests().find(|rpc| rpc.term == term && rpc.commit >= Some(index))
+    let diagnosis = diagnose_unrestored_snapshot(snapshot)
+        .with_evidence(commit.cite_request())
+        .note(format!(
+            "by {}, its service had decoded neither that snapshot nor any later entry",
+            format_time(analysis.end)
+        ))
+        .help("check that neither Raft's applier nor the service's apply loop is blocked");
+    Some(diagnosis)
 }
 
 /// Iterates over the InstallSnapshot RPCs that reached `server` after `since` and were not

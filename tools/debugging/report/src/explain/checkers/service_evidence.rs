@@ -1,40 +1,34 @@
 //! The evidence, rules and advice that the checkers of the key/value service share.
 
-use super::operation_queries::OperationRequests;
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::raft_rpc::RpcKind;
-use crate::explain::applied_logs::find_snapshot_source;
-
 use crate::explain::handling::HandlerRun;
 use crate::explain::service_analysis::ServiceAnalysis;
-use record::{Invocation, ServiceEvent};
+use record::Invocation;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// How long an operation must have waited to count as stuck. The hunt allows it 5 s.
 const MIN_STUCK_OPERATION_TIME: Duration = Duration::from_secs(4);
 
-pub(super) const FRESH_READ_RULE: &str =
-    "a Get reflects every write that completed before it was called (section 8)";
-
 pub(super) const SNAPSHOT_CONTENTS_HELP: &str = "a snapshot must hold the values and the duplicate \
     table exactly as of its last index, and restoring it must replace both";
 
-pub(super) const READ_THROUGH_LOG_HELP: &str =
-    "send Gets through the log, and reply only when the Get's own entry is applied";
-
 pub(super) const STATE_MACHINE_RULE: &str =
     "a server's state is the result of applying each committed entry once, in order (section 5.3)";
-
-pub(super) const OWN_ENTRY_RULE: &str =
-    "a server replies only after it has applied the request's own entry (section 5.3)";
 
 pub(super) const REPLAYED_ENTRY_HELP: &str =
     "an entry that is applied again after a restart must not answer a new request";
 
 pub(super) const CONSECUTIVE_ENTRIES_HELP: &str = "check that a long AppendEntries has consecutive \
     entries from prevLogIndex + 1 on, and that the follower stores each at its own index";
+
+pub(super) const RETRY_RULE: &str =
+    "a clerk retries until a server confirms that very request (section 8)";
+
+pub(super) const REQUEST_ID_RULE: &str =
+    "a clerk gives each operation a unique ID, and keeps it in every retry (section 8)";
 
 pub(super) const EITHER_LAYER_NOTE: &str =
     "this run does not clear Raft, so either Raft or the key/value service may be at fault";
@@ -87,29 +81,17 @@ impl ServiceAnalysis<'_, '_> {
         })
     }
 
-    /// Returns the last restart of the server that ran `handler`, if the server was still
-    /// reapplying commands from before that restart while the handler ran.
-    pub(super) fn restart_if_replaying(&self, handler: &HandlerRun) -> Option<Citation> {
-        let restart = self.last_restart(handler.server, Duration::ZERO, handler.arrived)?;
+    /// Whether the server was still reapplying commands from before a restart while `handler` ran.
+    pub(super) fn is_replaying(&self, handler: &HandlerRun) -> bool {
+        let started = self.incarnation_start_time(handler.server, handler.arrived);
         let logs = self.applied_logs();
-        let is_replaying = logs.commands_applied_by(handler.server).any(|command| {
+        logs.commands_applied_by(handler.server).any(|command| {
             (handler.arrived..=handler.answered).contains(&command.at)
                 && logs
                     .first_sent(command)
-                    .is_some_and(|at| at < restart.time())
-        });
-        is_replaying.then_some(restart)
+                    .is_some_and(|at| Some(at) < started)
+        })
     }
-}
-
-/// Returns the handler run that completed an operation, if its reply is known to report success.
-pub(super) fn handler_that_reported_success(
-    operation: &OperationRequests<'_>,
-) -> Option<HandlerRun> {
-    let request = operation
-        .final_request()
-        .filter(|request| request.is_success == Some(true))?;
-    HandlerRun::from_request(request)
 }
 
 /// Whether a pending operation has been blocked since `since` for long enough to explain the
@@ -123,16 +105,4 @@ pub(super) fn is_stuck_since(
     let blocked_time = analysis.end.saturating_sub(since);
     let total_time = analysis.end.saturating_sub(call.at);
     blocked_time >= MIN_STUCK_OPERATION_TIME && 2 * blocked_time >= total_time
-}
-
-/// Cites the encoding and the decoding of a `restored` snapshot, as far as they are known.
-pub(super) fn cite_snapshot<'a>(
-    analysis: &'a ServiceAnalysis<'_, '_>,
-    restored: Option<&'a ServiceEvent>,
-) -> impl Iterator<Item = Citation> {
-    let taken = restored.and_then(|restored| find_snapshot_source(analysis, restored));
-    taken
-        .into_iter()
-        .chain(restored)
-        .map(Citation::of_conversion)
 }

@@ -1,5 +1,5 @@
-// Shows the event history (`data.story`), which lists the events that led to the failure. Also
-// moves the view to an event, or to the failure itself.
+// Shows the event history (`data.story`), which lists the events that led to the failure, or the
+// rows of an operation's trace. Also moves the view to an event, or to the failure itself.
 "use strict";
 
 // An event matches a server's start or crash if their times differ by at most this much.
@@ -14,7 +14,8 @@ function showEventHistory() {
   const events = data.story;
   byId("event-history").hidden = events.length === 0;
   const omitted = ` (${pluralize(data.storyLeftOut, "event")} left out)`;
-  byId("event-history-title").textContent = `Event history${data.storyLeftOut > 0 ? omitted : ""}`;
+  byId("event-history-title").textContent =
+    data.trace?.heading ?? `Event history${data.storyLeftOut > 0 ? omitted : ""}`;
   const list = byId("event-history").querySelector("ol");
   list.replaceChildren();
   eventItemCache.length = 0;
@@ -24,6 +25,9 @@ function showEventHistory() {
     button.addEventListener("click", () => revealEvent(index));
     list.appendChild(createElement("li")).append(button);
   });
+  for (const note of data.trace?.notes ?? []) {
+    list.appendChild(createElement("li", note)).className = "note";
+  }
 }
 
 // Formats a time with four decimals, as the terminal does. Uses six if another event's time would

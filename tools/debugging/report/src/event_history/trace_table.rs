@@ -1,0 +1,225 @@
+//! Words the trace of an operation as a table of its requests, followed by a few notes.
+
+mod attempts;
+mod notes;
+mod threads;
+
+use super::event::{Anchor, Event};
+use super::wording::shorten;
+use crate::analysis::citation::{CitableRpc, Citation, Entry};
+use crate::analysis::diagnosis::Diagnosis;
+use crate::analysis::text::{format_seconds, wrap_line};
+use crate::explain::command_log::Fate;
+use crate::explain::service_analysis::ServiceAnalysis;
+use crate::explain::trace::{Attempt, Trace, WriteFault, result_contains_write};
+use record::HistoryEntry;
+use std::fmt;
+
+/// The number of lines that a trace should fit in. It is longer only if its requests had that many
+/// different outcomes.
+const MAX_TRACE_LINES: usize = 15;
+
+/// The largest number of an operation's entries that get a row and a note of their own.
+const MAX_LISTED_ENTRIES: usize = 3;
+
+/// A long operation or result is cut to this many characters at each end.
+const TEXT_END_CHARS: usize = 26;
+
+const COLUMN_NAMES: [&str; 4] = ["time", "server", "role", "start()"];
+
+/// The trace of an operation, as the terminal and the failure report show it.
+pub(crate) struct TraceTable {
+    pub(crate) heading: String,
+    rows: Vec<Row>,
+    /// What became of the entries, and how far the servers had come.
+    pub(crate) notes: Vec<String>,
+    /// The request that says most about the failure, or the operation if it sent none.
+    pub(super) main_citation: Citation,
+}
+
+/// A row of the table. The description of its event is the outcome.
+struct Row {
+    event: Event,
+    /// The servers, or "clerk".
+    place: String,
+    role: &'static str,
+    start: String,
+}
+
+impl TraceTable {
+    /// Returns the trace, unless the failure concerns no operation or is better shown by the events
+    /// on a server, as a bug in Raft is.
+    pub(crate) fn of_failure(
+        analysis: &ServiceAnalysis<'_, '_>,
+        diagnosis: Option<&Diagnosis>,
+    ) -> Option<TraceTable> {
+        let trace = analysis.trace()?;
+        let is_about_operation = match diagnosis {
+            Some(diagnosis) => rests_on_requests(analysis, diagnosis),
+            None => trace.wrong_get().is_some() || waits_for_service(analysis, trace),
+        };
+        if !is_about_operation {
+            return None;
+        }
+        let mut entry_count = MAX_LISTED_ENTRIES;
+        loop {
+            let mut table = TraceTable::new(analysis, trace, entry_count);
+            if entry_count == 0 || table.to_string().lines().count() <= MAX_TRACE_LINES {
+                table.mark_cause(diagnosis);
+                return Some(table);
+            }
+            entry_count -= 1;
+        }
+    }
+
+    /// Words `trace`, and lists up to `entry_count` entries individually.
+    fn new(
+        analysis: &ServiceAnalysis<'_, '_>,
+        trace: &Trace<'_>,
+        entry_count: usize,
+    ) -> TraceTable {
+        let subject = &trace.subject;
+        let mut rows = attempts::describe_operation(analysis, subject, entry_count);
+        let remark = match &trace.witness {
+            Some((get, wrong)) => {
+                rows.extend(attempts::describe_witness(analysis, get));
+                let is_in_result = result_contains_write(get.operation, subject.operation);
+                match wrong.fault {
+                    WriteFault::Missing if is_in_result && !wrong.is_exact => {
+                        "which a Get had out of order"
+                    }
+                    WriteFault::Missing => "which a later Get missed",
+                    WriteFault::Repeated if wrong.is_exact => "which took effect twice",
+                    WriteFault::Repeated => "whose value a Get returned twice",
+                }
+            }
+            None if trace.pending().is_some() => "which has not returned",
+            None => "after which the test failed",
+        };
+        let main_attempt = select_main_attempt(analysis, trace);
+        TraceTable {
+            heading: format!("Trace of {}, {remark}", name_operation(subject.operation)),
+            rows,
+            notes: notes::describe_log(analysis, trace, main_attempt, entry_count),
+            main_citation: main_attempt.map_or(Citation::of_operation(subject.operation), |main| {
+                main.request.cite_reply()
+            }),
+        }
+    }
+
+    /// Marks the row of the first request that `diagnosis` cites.
+    fn mark_cause(&mut self, diagnosis: Option<&Diagnosis>) {
+        let mut citations = diagnosis.into_iter().flat_map(Diagnosis::citations);
+        let cited = citations.find_map(|citation| match citation.entry() {
+            Entry::Rpc(number, _) => Some(number),
+            _ => None,
+        });
+        for Row { event, .. } in &mut self.rows {
+            event.is_cause =
+                matches!(event.anchor, Anchor::Rpc { number, .. } if Some(number) == cited);
+        }
+    }
+
+    /// Returns an event for each row, for a list that is too narrow for columns.
+    pub(crate) fn to_events(&self) -> Vec<Event> {
+        let mut events = Vec::new();
+        for row in &self.rows {
+            let mut text = match row.event.server {
+                Some(_) if row.place == "all" => "all servers".to_string(),
+                Some(_) => format!("server {}", row.place),
+                None => row.place.clone(),
+            };
+            if !row.role.is_empty() {
+                text += &format!(" ({})", row.role);
+            }
+            if !row.start.is_empty() {
+                text += &format!(", start() {}", row.start.replace("index", "gave index"));
+            }
+            events.push(Event {
+                description: format!("{text}: {}", row.event.description),
+                ..row.event.clone()
+            });
+        }
+        events
+    }
+}
+
+impl fmt::Display for TraceTable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut lines = vec![(COLUMN_NAMES.map(str::to_string), "outcome")];
+        for row in &self.rows {
+            let time = format_seconds(row.event.at);
+            let cells = [
+                time,
+                row.place.clone(),
+                row.role.to_string(),
+                row.start.clone(),
+            ];
+            lines.push((cells, &row.event.description));
+        }
+        let widths = [0, 1, 2, 3].map(|column| {
+            let lengths = lines.iter().map(|(cells, _)| cells[column].len());
+            lengths.max().unwrap_or(0)
+        });
+        write!(f, "{}:", self.heading)?;
+        for (cells, outcome) in &lines {
+            let mut prefix = format!("  {:>1$}  ", cells[0], widths[0]);
+            for (cell, width) in cells.iter().zip(widths).skip(1) {
+                prefix += &format!("{cell:width$}  ");
+            }
+            write!(f, "\n{}", wrap_line(&prefix, outcome))?;
+        }
+        for note in &self.notes {
+            let line = wrap_line("    ", note);
+            write!(f, "\n{}", line.replacen("  ", "", 1))?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether `diagnosis` cites a client's request, and needs no RPC between servers for its proof.
+fn rests_on_requests(analysis: &ServiceAnalysis<'_, '_>, diagnosis: &Diagnosis) -> bool {
+    let is_between_servers = |citation: &Citation| match citation.entry() {
+        Entry::Rpc(number, _) => Some(analysis.rpc(number).is_some()),
+        _ => None,
+    };
+    let mut citations = diagnosis.citations();
+    let mut proof = diagnosis.proof.iter();
+    citations.any(|citation| is_between_servers(&citation) == Some(false))
+        && proof.all(|citation| is_between_servers(citation) != Some(true))
+}
+
+/// Whether an operation is pending although there is a leader, and not because Raft has yet to
+/// commit or replace any of its entries.
+fn waits_for_service(analysis: &ServiceAnalysis<'_, '_>, trace: &Trace<'_>) -> bool {
+    trace.pending().is_some_and(|pending| {
+        let mut fates = pending
+            .entries()
+            .map(|e| analysis.command_log().fate(e))
+            .peekable();
+        let has_only_open_entries = fates.peek().is_some() && fates.all(|fate| fate == Fate::Open);
+        !has_only_open_entries && !analysis.leaders_at(analysis.end).is_empty()
+    })
+}
+
+/// Returns the attempt that completed the subject, or else the one that still waits, or else the
+/// last one that reached a leader.
+fn select_main_attempt<'t, 'a>(
+    analysis: &ServiceAnalysis<'_, '_>,
+    trace: &'t Trace<'a>,
+) -> Option<&'t Attempt<'a>> {
+    let subject = &trace.subject;
+    let mut attempts = subject.attempts.iter();
+    subject
+        .final_attempt()
+        .or(subject.waiting_attempt(analysis))
+        .or_else(|| attempts.rfind(|attempt| attempts::name_role(analysis, attempt) == "leader"))
+        .or(subject.attempts.last())
+}
+
+/// Names an operation, as in `client 3's put("k", "v")`.
+fn name_operation(operation: &HistoryEntry) -> String {
+    let call = &operation.call;
+    let what = shorten(&call.what.to_string(), TEXT_END_CHARS);
+    format!("{}'s {what}", call.who)
+}

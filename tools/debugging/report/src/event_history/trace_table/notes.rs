@@ -1,0 +1,228 @@
+//! The notes of a trace, which say what became of the entries and how far the servers had come.
+
+use super::{name_operation, threads};
+use crate::analysis::text::format_seconds;
+use crate::explain::client_requests::format_id_fields;
+use crate::explain::command_log::{Fate, LogEntry};
+use crate::explain::handling::HandlerRun;
+use crate::explain::service_analysis::ServiceAnalysis;
+use crate::explain::trace::{Attempt, Delivery, OperationTrace, Trace, WriteFault};
+use crate::partitions::format_server_list;
+use record::ServiceEvent;
+use std::time::Duration;
+
+/// A server whose state matters at some time.
+#[derive(Clone, Copy)]
+struct Reader {
+    server: usize,
+    time: Duration,
+    /// Completes a sentence about that time, as in "when it replied".
+    occasion: &'static str,
+}
+
+impl Reader {
+    fn of_reply(traced: &OperationTrace<'_>, occasion: &'static str) -> Option<Reader> {
+        let handler = HandlerRun::from_request(traced.final_attempt()?.request)?;
+        Some(Reader {
+            server: handler.server,
+            time: handler.answered,
+            occasion,
+        })
+    }
+}
+
+/// Returns the notes for `trace`. At least one entry gets a note of its own, and at most
+/// `entry_count` do.
+pub(super) fn describe_log(
+    analysis: &ServiceAnalysis<'_, '_>,
+    trace: &Trace<'_>,
+    main_attempt: Option<&Attempt<'_>>,
+    entry_count: usize,
+) -> Vec<String> {
+    let subject = &trace.subject;
+    let main_server = main_attempt.and_then(|attempt| attempt.request.server);
+    let at_end = main_server
+        .filter(|_| trace.pending().is_some())
+        .map(|server| Reader {
+            server,
+            time: analysis.end,
+            occasion: "by the end",
+        });
+    let answerer = Reader::of_reply(subject, "when it replied").or(at_end);
+    let get = trace.witness.as_ref().map(|(get, _)| get);
+    let get_answerer = get.and_then(|get| Reader::of_reply(get, "when it answered the Get"));
+    let readers = Vec::from_iter(answerer.into_iter().chain(get_answerer));
+
+    let mut entries = Vec::from_iter(subject.entries());
+    entries.sort_by_key(|entry| entry.call.at);
+    let unlisted = entries.split_off(entries.len().min(entry_count.max(1)));
+    let describe = |entry: &&LogEntry<'_>| describe_entry(analysis, entry, &readers);
+    let mut notes = Vec::from_iter(entries.iter().map(describe));
+    if !unlisted.is_empty() {
+        notes.push(summarize_entries(analysis, &unlisted));
+    }
+    if !subject.has_all_entries {
+        notes.push("the lab could not tie every entry to its request".to_string());
+    } else if entries.is_empty() {
+        notes.push("no log entry holds this operation".to_string());
+    } else if entry_count > 0 && analysis.applied_logs().sent.has_no_ops() {
+        notes.push("these indexes count Raft's no-op entries".to_string());
+    }
+
+    if let Some(reader) = at_end {
+        notes.push(describe_apply_loop(analysis, reader));
+        let leaders = analysis.leaders_at(analysis.end);
+        if !leaders.is_empty() && leaders != [reader.server] {
+            let leaders = format_server_list(&leaders);
+            notes.push(format!("now: the leader is server {leaders}"));
+        }
+    } else if let Some(reader) = get_answerer.or(answerer)
+        && trace.write_with(WriteFault::Repeated).is_none()
+    {
+        let progress = describe_progress(analysis, reader);
+        let server = reader.server;
+        notes.push(format!(
+            "{}, server {server} had {progress}",
+            reader.occasion
+        ));
+    }
+    notes
+}
+
+/// Says what became of `entry`, and how the entry that was committed at its index reached the
+/// `readers`.
+fn describe_entry(
+    analysis: &ServiceAnalysis<'_, '_>,
+    entry: &LogEntry<'_>,
+    readers: &[Reader],
+) -> String {
+    let log = analysis.command_log();
+    let called_at = format_seconds(entry.call.at);
+    let label = match entry.index {
+        Some(index) => format!("index {index}"),
+        None => format!("the call of start() at {called_at} (index unknown)"),
+    };
+    let replacement = entry.index.and_then(|index| log.committed_call(index));
+    match (log.fate(entry), replacement) {
+        (Fate::Open, _) => format!("{label}: not seen to be committed"),
+        (Fate::Committed, _) => {
+            let deliveries = describe_deliveries(analysis, entry, "it", readers);
+            format!("{label}: committed{deliveries}")
+        }
+        (Fate::Replaced, None) => format!("{label}: never committed; a newer leader's log won"),
+        (Fate::Replaced, Some((number, other))) => {
+            let own_reader = readers.iter().find(|r| r.server == entry.call.server);
+            let deliveries =
+                describe_deliveries(analysis, &other, "that", own_reader.copied().as_slice());
+            let name = name_call(analysis, number);
+            format!("{label}: replaced by {name}{deliveries}")
+        }
+    }
+}
+
+/// Names the operation for which the call of `start` with this number was made.
+fn name_call(analysis: &ServiceAnalysis<'_, '_>, number: usize) -> String {
+    let mut requests = analysis
+        .requests
+        .iter()
+        .filter(|r| r.start_calls.contains(&number));
+    let request = match (requests.next(), requests.next()) {
+        (Some(request), None) if !request.is_auxiliary => request,
+        _ => return "another command".to_string(),
+    };
+    let name = name_operation(&analysis.operations[request.operation]);
+    match request.id_fields.as_deref() {
+        None | Some([]) => name,
+        Some(fields) => format!("{name} ({})", format_id_fields(fields)),
+    }
+}
+
+/// Returns a clause for each reader that says how `entry`, which is called `pronoun`, reached it.
+fn describe_deliveries(
+    analysis: &ServiceAnalysis<'_, '_>,
+    entry: &LogEntry<'_>,
+    pronoun: &str,
+    readers: &[Reader],
+) -> String {
+    let mut clauses = Vec::new();
+    for reader in readers.iter().filter(|r| r.time >= entry.call.at) {
+        let at = |event: &ServiceEvent| format_seconds(event.at);
+        let server = reader.server;
+        let clause = match analysis.delivery(entry, server, reader.time) {
+            Delivery::Applied(event) => format!("applied {pronoun} at {}", at(event)),
+            Delivery::Snapshot(event) => format!("restored a snapshot instead at {}", at(event)),
+            Delivery::Skipped(_) => format!("skipped {pronoun}"),
+            Delivery::NotYet => format!("had not applied {pronoun} {}", reader.occasion),
+            Delivery::Unknown => format!("was not seen to apply {pronoun}"),
+        };
+        clauses.push(format!("; server {server} {clause}"));
+    }
+    clauses.dedup();
+    clauses.concat()
+}
+
+/// Lists the indexes of `entries` by their fates, or their number if there are many.
+fn summarize_entries(analysis: &ServiceAnalysis<'_, '_>, entries: &[&LogEntry<'_>]) -> String {
+    let mut clauses = Vec::new();
+    for (fate, word) in [
+        (Fate::Committed, "committed"),
+        (Fate::Replaced, "never committed"),
+        (Fate::Open, "not seen to be committed"),
+    ] {
+        let alike = entries
+            .iter()
+            .filter(|entry| analysis.command_log().fate(entry) == fate);
+        match Vec::from_iter(alike.map(|entry| entry.index))[..] {
+            [] => {}
+            [Some(index)] => clauses.push(format!("index {index} {word}")),
+            [Some(one), Some(other)] => clauses.push(format!("indexes {one} and {other} {word}")),
+            ref many => clauses.push(format!("{} {word}", many.len())),
+        }
+    }
+    format!("its other entries: {}", clauses.join("; "))
+}
+
+/// Says how far the reader's service had come, as in "applied up to index 7 (at 1.2500)".
+fn describe_progress(analysis: &ServiceAnalysis<'_, '_>, reader: Reader) -> String {
+    let Reader { server, time, .. } = reader;
+    let log = analysis.command_log();
+    let Some(started) = analysis.incarnation_start_time(server, time) else {
+        return "crashed".to_string();
+    };
+    let last = log.applies_until(analysis, server, time).pop();
+    let since = last.map_or(started, |last| last.event.at);
+    let logs = analysis.applied_logs();
+    let restored = logs.snapshots_restored_by(server, since, time).last();
+    let at = format_seconds(restored.map_or(since, |restored| restored.at));
+    let mut progress = match last.map(|last| last.index) {
+        _ if restored.is_some() => format!("applied nothing since a snapshot at {at}"),
+        Some(Some(index)) => format!("applied up to index {index} (at {at})"),
+        Some(None) => format!("last applied an entry at {at}"),
+        None if log.applies.is_empty() => "decoded no command".to_string(),
+        None => "applied nothing".to_string(),
+    };
+    if let Some(restart) = analysis.last_restart(server, Duration::ZERO, time) {
+        progress += &format!(" after its restart at {}", format_seconds(restart.time()));
+    }
+    progress
+}
+
+/// Says how far the apply loop of the reader has come at the end of the test, and where it is.
+fn describe_apply_loop(analysis: &ServiceAnalysis<'_, '_>, reader: Reader) -> String {
+    let server = reader.server;
+    let log = analysis.command_log();
+    let progress = describe_progress(analysis, reader);
+    let mut text = format!("now: server {server} has {progress}");
+    let last = log.applies_until(analysis, server, reader.time).pop();
+    let highest_index = log.highest_applied_index();
+    if let Some(index) = highest_index.filter(|index| Some(*index) > last.and_then(|l| l.index)) {
+        text += &format!(", and other servers up to index {index}");
+    }
+    let mut events = analysis.servers.service_events.iter();
+    let latest =
+        last.and_then(|last| events.rfind(|e| e.server == server && e.thread == last.event.thread));
+    if let Some(state) = latest.and_then(threads::describe_apply_thread) {
+        text += &format!("; {state}");
+    }
+    text
+}

@@ -1,0 +1,144 @@
+//! Follows an operation through its requests and its log entries.
+
+mod wrong_write;
+
+use super::applied_logs::find_snapshot_source;
+use super::client_requests::ClientRequest;
+use super::command_log::LogEntry;
+use super::service_analysis::ServiceAnalysis;
+use super::trace::{Attempt, Delivery, OperationTrace, StartUse, Trace};
+use record::{Focus, ServiceEvent};
+use std::collections::HashSet;
+use std::time::Duration;
+
+impl<'a> Trace<'a> {
+    pub(super) fn of_failure(analysis: &ServiceAnalysis<'_, 'a>) -> Option<Trace<'a>> {
+        let position = analysis.operations.iter().position(|operation| {
+            analysis.focus == Some(Focus::Operation(operation.id))
+                && operation.call.what.key().is_some()
+        })?;
+        let failed = trace_operation(analysis, position);
+        Some(match wrong_write::find(analysis, &failed) {
+            Some(wrong) => Trace {
+                subject: trace_operation(analysis, wrong.position),
+                witness: Some((failed, wrong)),
+            },
+            None => Trace {
+                subject: failed,
+                witness: None,
+            },
+        })
+    }
+}
+
+fn trace_operation<'a>(analysis: &ServiceAnalysis<'_, 'a>, position: usize) -> OperationTrace<'a> {
+    let recording = analysis.recording;
+    let operation = &recording.operations[position];
+    let log = analysis.command_log();
+    let calls = &recording.servers.start_calls;
+    let first_call = calls.iter().next();
+    let are_calls_recorded =
+        first_call.is_some_and(|first| calls.dropped() == 0 || first.at < operation.call.at);
+    let are_refusals_visible = log.entries.iter().any(Option::is_none);
+    let mut calls_of_other_threads = Vec::from_iter(calls.iter());
+    calls_of_other_threads.retain(|call| call.rpc_id.is_none() && call.at >= operation.call.at);
+    let use_without_call = |request: &ClientRequest| {
+        let (Some(server), Some(arrived)) = (request.server, request.arrived) else {
+            return StartUse::NotCalled;
+        };
+        let first = calls_of_other_threads.partition_point(|call| call.at < arrived);
+        let mut meanwhile = calls_of_other_threads[first..]
+            .iter()
+            .take_while(|call| request.answered.is_none_or(|at| call.at <= at));
+        let role = analysis.role_at(server, arrived);
+        if !are_calls_recorded || meanwhile.any(|call| call.server == server) {
+            StartUse::Unknown
+        } else if are_refusals_visible || role.is_some_and(|role| role.is_leader()) {
+            StartUse::NotCalled
+        } else {
+            StartUse::RefusedOrNotCalled
+        }
+    };
+
+    let mut attempts = Vec::new();
+    let mut tied_calls = HashSet::new();
+    for request in &recording.requests {
+        tied_calls.extend(request.start_calls.iter().copied());
+        if request.operation != position {
+            continue;
+        }
+        let entries = Vec::from_iter(request.start_calls.iter().filter_map(|n| log.entries[*n]));
+        let start = match (request.start_calls.is_empty(), entries.is_empty()) {
+            (true, _) => use_without_call(request),
+            (false, true) => StartUse::Refused,
+            (false, false) => StartUse::Called,
+        };
+        attempts.push(Attempt {
+            request,
+            start,
+            entries,
+        });
+    }
+    let has_untied_entry = log.entries.iter().enumerate().any(|(number, entry)| {
+        entry.is_some_and(|e| e.call.at >= operation.call.at) && !tied_calls.contains(&number)
+    });
+    let is_known = |attempt: &Attempt<'_>| attempt.start != StartUse::Unknown;
+    OperationTrace {
+        operation,
+        has_all_entries: !has_untied_entry && attempts.iter().all(is_known),
+        attempts,
+    }
+}
+
+impl<'a> ServiceAnalysis<'_, 'a> {
+    /// Returns how `entry` had reached the service on `server` between its last start and `time`.
+    pub(crate) fn delivery(
+        &self,
+        entry: &LogEntry<'_>,
+        server: usize,
+        time: Duration,
+    ) -> Delivery<'a> {
+        let log = self.command_log();
+        let mut applies = log.applies_until(self, server, time);
+        applies.retain(|apply| apply.event.at >= entry.call.at);
+        let own = applies.iter().find(|apply| {
+            apply.event.digest == entry.call.digest
+                && apply
+                    .index
+                    .zip(entry.index)
+                    .is_none_or(|(one, other)| one == other)
+        });
+        if let Some(apply) = own {
+            return Delivery::Applied(apply.event);
+        }
+        let Some(started) = self.incarnation_start_time(server, time) else {
+            return Delivery::Unknown;
+        };
+        // Only a snapshot between the entries before this one and those after it can include it.
+        let indexed = || {
+            applies
+                .iter()
+                .filter(|apply| apply.index.and(entry.index).is_some())
+        };
+        let previous = indexed().rfind(|apply| apply.index < entry.index);
+        let next = indexed().find(|apply| apply.index > entry.index);
+        let begin = previous.map_or(started.max(entry.call.at), |apply| apply.event.at);
+        let end = next.map_or(time, |apply| apply.event.at);
+        let logs = self.applied_logs();
+        let restored = logs.snapshots_restored_by(server, begin, end).last();
+        let is_recent = |restored: &&ServiceEvent| {
+            find_snapshot_source(self, restored).is_none_or(|taken| taken.at >= entry.call.at)
+        };
+        if let Some(restored) = restored.filter(is_recent) {
+            return Delivery::Snapshot(restored);
+        }
+        let events = &self.servers.service_events;
+        let first = events.iter().next();
+        let is_recorded = first.is_some_and(|e| events.dropped() == 0 || e.at < entry.call.at);
+        match next {
+            _ if !is_recorded || !logs.are_snapshots_visible => Delivery::Unknown,
+            Some(next) => Delivery::Skipped(next.event),
+            None => Delivery::NotYet,
+        }
+    }
+}
