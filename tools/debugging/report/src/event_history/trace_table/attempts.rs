@@ -49,7 +49,7 @@ pub(super) fn describe_operation(
 ) -> Vec<Row> {
     let common_id = traced.common_id();
     let called = match (traced.attempts.is_empty(), common_id.is_empty()) {
-        (true, _) => "called, but sent no request".to_string(),
+        (true, _) => "called; no request was recorded".to_string(),
         (false, true) => "called".to_string(),
         (false, false) => format!("called; its requests have {}", format_id_fields(&common_id)),
     };
