@@ -174,6 +174,7 @@ impl RecordedClient {
     pub fn new(cluster: &CheckedCluster, name: String) -> RecordedClient {
         let (number, endpoints) = cluster.make_client();
         cluster.set_client_links(number, 0..cluster.n, true);
+        cluster.rename_client(number, &name);
         RecordedClient {
             name,
             clerk: harness::call_solution("make_clerk", || make_clerk(endpoints)),
