@@ -40,7 +40,7 @@ struct Likeness {
 }
 
 /// Returns the rows for the call of an operation, its attempts and its return. The attempt that
-/// completed it gets a row of its own, and so do the first `entry_count` that called `start` on a
+/// ended it gets a row of its own, and so do the first `entry_count` that called `start` on a
 /// leader.
 pub(super) fn describe_operation(
     analysis: &ServiceAnalysis<'_, '_>,
@@ -55,7 +55,10 @@ pub(super) fn describe_operation(
     };
     let mut rows = vec![clerk_row(traced, traced.operation.call.at, called)];
 
-    let last = traced.final_attempt().or(traced.waiting_attempt(analysis));
+    let last = match return_time(traced.operation) {
+        Some(_) => traced.final_attempt().or(traced.attempts.last()),
+        None => traced.final_attempt().or(traced.waiting_attempt(analysis)),
+    };
     let is_called = |attempt: &&Attempt<'_>| attempt.start == StartUse::Called;
     let with_entries = traced.attempts.iter().filter(is_called);
     let singles = with_entries.take(entry_count).chain(last);
