@@ -1,5 +1,6 @@
 //! The interface between the cluster and one type of server.
 
+use harness::ServerThreads;
 use labrpc::{ClientEnd, Server};
 use std::any::Any;
 use std::sync::Arc;
@@ -94,6 +95,14 @@ impl Incarnation {
 
 /// A type-erased [`NodeDriver::Disk`] or [`NodeDriver::Server`].
 pub(crate) type ErasedHandle = Arc<dyn Any + Send + Sync>;
+
+/// One incarnation of a server.
+#[derive(Clone)]
+pub(crate) struct ServerInstance {
+    pub(crate) number: usize,
+    pub(crate) handle: ErasedHandle,
+    pub(crate) threads: ServerThreads,
+}
 
 /// A callback that runs before or after a server persists its state.
 pub(crate) type SaveHook = Box<dyn Fn() + Send + Sync>;

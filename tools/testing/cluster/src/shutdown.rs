@@ -4,23 +4,14 @@
 //! So each of them runs on a thread of the crashed server, and the caller waits only briefly.
 
 use crate::cluster::AnyCluster;
-use crate::node_driver::ErasedHandle;
+use crate::node_driver::{ErasedHandle, ServerInstance};
 use crossbeam_channel::bounded;
-use harness::ServerThreads;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// How long the caller waits for `kill`, and again for `Drop`. A quick one returns in this time even
 /// if the simulator pauses its thread.
 const SHUTDOWN_WAIT: Duration = Duration::from_millis(50);
-
-/// One incarnation of a server.
-#[derive(Clone)]
-pub(crate) struct ServerInstance {
-    pub(crate) number: usize,
-    pub(crate) handle: ErasedHandle,
-    pub(crate) threads: ServerThreads,
-}
 
 impl AnyCluster {
     /// Kills servers that have been detached, and then drops those that are no longer in use.

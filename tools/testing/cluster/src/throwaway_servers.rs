@@ -5,8 +5,7 @@
 
 use crate::cluster::AnyCluster;
 use crate::disk_copies::DiskCopy;
-use crate::node_driver::{ErasedHandle, Incarnation, SaveHook};
-use crate::shutdown::ServerInstance;
+use crate::node_driver::{ErasedHandle, Incarnation, SaveHook, ServerInstance};
 use labrpc::{ClientEnd, Server};
 use std::sync::Arc;
 
