@@ -82,11 +82,13 @@ pub use server::{KVServer, start_kv_server};
     label = "a field of `Clerk` in kvraft/src/client.rs is not `Send`",
     note = "use `Arc` instead of `Rc`, and call `rand::rng()` each time instead of storing it"
 )]
+#[allow(dead_code, reason = "Rust 1.88 overlooks the use in `const _`")]
 trait MovesBetweenThreads {}
 
 #[diagnostic::do_not_recommend]
 impl<T: Send> MovesBetweenThreads for T {}
 
+#[allow(dead_code, reason = "Rust 1.88 overlooks the use in `const _`")]
 const fn require_send<T: MovesBetweenThreads>() {}
 
 const _: () = require_send::<Clerk>();
