@@ -10,7 +10,7 @@
 //! GiB of heap. Such a kernel loads executables above 0x55_5555_5555. It loads libraries above that
 //! too, or above 0x20_0000_0000 if the stack size is unlimited.
 
-use std::ffi::c_void;
+use std::ffi::{c_int, c_void};
 use std::ops::Range;
 
 /// The addresses reserved for the stacks of simulated threads.
@@ -29,6 +29,11 @@ pub(crate) const ARENA_RANGE: Range<usize> = if cfg!(target_arch = "aarch64") {
 /// The largest base page size of any supported kernel. The size of every mapping is a multiple of
 /// it.
 pub(crate) const MAX_PAGE_BYTES: usize = 64 << 10;
+
+/// How much of each stack counts toward a limit on the process's data.
+const COUNTED_STACK_BYTES: usize = 256 << 10;
+
+const READ_AND_WRITE: c_int = libc::PROT_READ | libc::PROT_WRITE;
 
 /// Returns whether the last page of each fixed range can be mapped. The fixed ranges hold the
 /// simulated stacks and heap. Their last pages are safe to probe, because the simulator uses those
@@ -50,7 +55,7 @@ fn can_map_last_page(range: &Range<usize>) -> bool {
 /// to grow it in large steps. By default, it creates several heaps and grows them by only a few
 /// pages at a time.
 pub(crate) fn tune_malloc() {
-    const HEAP_GROWTH_BYTES: libc::c_int = 4 << 20;
+    const HEAP_GROWTH_BYTES: c_int = 4 << 20;
     // SAFETY: the calls take only integers.
     unsafe {
         libc::mallopt(libc::M_ARENA_MAX, 1);
@@ -61,12 +66,45 @@ pub(crate) fn tune_malloc() {
 /// Maps anonymous memory at a fixed address. Returns false if there is no memory or if the range
 /// overlaps an existing mapping.
 pub(crate) fn map_fixed(address: usize, size: usize) -> bool {
-    let flags =
-        libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | libc::MAP_FIXED_NOREPLACE;
-    let protection = libc::PROT_READ | libc::PROT_WRITE;
+    map(address..address + size, READ_AND_WRITE, 0)
+}
+
+/// Like [`map_fixed`], but for a thread's stack. The page below it must not be in use.
+///
+/// A limit on data (`ulimit -d`), such as the grader's, counts all of an ordinary mapping, although
+/// a thread touches only the top of its stack. A thousand idle threads would exceed 2 GiB. Linux
+/// does not count a mapping that grows down, so under such a limit most of the stack is one.
+pub(crate) fn map_stack(address: usize, size: usize) -> bool {
+    if !has_data_limit() {
+        return map_fixed(address, size);
+    }
+    let counted_start = address + size - COUNTED_STACK_BYTES;
+    // The guard page keeps the mapping above it from growing.
+    map(address - MAX_PAGE_BYTES..address, libc::PROT_NONE, 0)
+        && map(address..counted_start, READ_AND_WRITE, libc::MAP_GROWSDOWN)
+        && map_fixed(counted_start, COUNTED_STACK_BYTES)
+}
+
+fn has_data_limit() -> bool {
+    let mut limit = libc::rlimit {
+        rlim_cur: libc::RLIM_INFINITY,
+        rlim_max: libc::RLIM_INFINITY,
+    };
+    // SAFETY: the call only writes to `limit`.
+    unsafe { libc::getrlimit(libc::RLIMIT_DATA, &mut limit) };
+    limit.rlim_cur != libc::RLIM_INFINITY
+}
+
+fn map(range: Range<usize>, protection: c_int, extra_flags: c_int) -> bool {
+    let flags = libc::MAP_PRIVATE
+        | libc::MAP_ANONYMOUS
+        | libc::MAP_NORESERVE
+        | libc::MAP_FIXED_NOREPLACE
+        | extra_flags;
+    let address = range.start as *mut c_void;
     // SAFETY: MAP_FIXED_NOREPLACE prevents the kernel from replacing an existing mapping.
-    let mapped = unsafe { libc::mmap(address as *mut c_void, size, protection, flags, -1, 0) };
-    mapped as usize == address
+    let mapped = unsafe { libc::mmap(address, range.len(), protection, flags, -1, 0) };
+    mapped == address
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Allocates the stacks of simulated threads at reproducible addresses.
 
-use super::address_space::{MAX_PAGE_BYTES, STACKS_RANGE, map_fixed};
+use super::address_space::{MAX_PAGE_BYTES, STACKS_RANGE, map_stack};
 use super::real_libc::{self, StartRoutine};
 use super::tls::TlsSegment;
 use std::collections::BTreeSet;
@@ -115,7 +115,7 @@ impl StackAllocator {
         let address = STACKS_RANGE.start + size_class * BYTES_PER_SIZE_CLASS + offset;
         let mut mapped = MAPPED_STACKS.lock().unwrap_or_else(PoisonError::into_inner);
         if !mapped.contains(&address) {
-            if offset + stride > BYTES_PER_SIZE_CLASS || !map_fixed(address, size) {
+            if offset + stride > BYTES_PER_SIZE_CLASS || !map_stack(address, size) {
                 return None;
             }
             mapped.insert(address);

@@ -114,21 +114,31 @@ fn a_simulation_has_few_kernel_threads() {
     }
 }
 
+/// Simulates one sample test under a limit such as `-v 1000`, for the shell's `ulimit`.
+fn simulate_with_limit(limit: &str, test: &str, env: &EnvVars<'_>) -> RunOutput {
+    let mut command = support::isolated_command("bash");
+    let script = format!("ulimit {limit}; exec \"$0\" \"$@\"");
+    command.args(["-c", &script, support::SAMPLE_BINARY]);
+    simulate_with_command(command, test, env)
+}
+
+#[test]
+fn a_limit_on_data_counts_only_the_top_of_each_stack() {
+    let limit = "-d 500000";
+    simulate_with_limit(limit, "starts_a_thousand_threads", &[]).assert_passed_with(&[]);
+    simulate_with_limit(limit, "starts_threads_without_end", &[])
+        .assert_failed_with(&["there is no memory for the stack"]);
+    simulate_with_limit(limit, "overflows_its_stack", &[])
+        .assert_failed_with(&["overflowed its stack"]);
+}
+
 #[test]
 fn running_out_of_memory_for_stacks_fails_the_test() {
     for switch in ["", "kernel"] {
-        let mut command = support::isolated_command("bash");
-        command.args([
-            "-c",
-            "ulimit -v 1500000; exec \"$0\" \"$@\"",
-            support::SAMPLE_BINARY,
-        ]);
-        simulate_with_command(
-            command,
-            "starts_threads_without_end",
-            &[("LAB_SIM_SWITCH", switch)],
-        )
-        .assert_failed_with(&["there is no memory for the stack of another thread, of 2048 KiB"]);
+        let env = [("LAB_SIM_SWITCH", switch)];
+        simulate_with_limit("-v 1500000", "starts_threads_without_end", &env).assert_failed_with(
+            &["there is no memory for the stack of another thread, of 2048 KiB"],
+        );
     }
 }
 
