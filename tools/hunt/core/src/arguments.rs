@@ -6,6 +6,7 @@ use crate::scenario::Scenario;
 use crate::scenario_generator::FaultWeights;
 use harness::DebuggerStop;
 use lexopt::{Arg, Error, Parser, ValueExt};
+use std::num::NonZeroU64;
 use std::path::PathBuf;
 
 pub(crate) const HELP_TEXT: &str = "\
@@ -16,6 +17,7 @@ Usage: hunt-raft [OPTIONS]
 
 Options:
   --seconds SECONDS    How long to search for a failure (default: 60)
+  --runs RUNS          Stop after this many runs, even if there is time left
   --seed SEED          Perform a single run with this seed
   --scenario SCENARIO  Use this scenario for every run, instead of generating one from each seed
   --snapshots          Allow the servers to take snapshots
@@ -32,6 +34,7 @@ Options:
 pub(crate) struct Arguments {
     pub(crate) help: bool,
     pub(crate) seconds: u64,
+    pub(crate) runs: u64,
     pub(crate) seed: Option<u64>,
     pub(crate) scenario: Option<Scenario>,
     pub(crate) snapshots: bool,
@@ -57,6 +60,7 @@ impl Arguments {
     pub(crate) fn parse(mut parser: Parser) -> Result<Arguments, Error> {
         let mut arguments = Arguments {
             seconds: 60,
+            runs: u64::MAX,
             shrink: 30,
             slow_exit_code: 1,
             ..Arguments::default()
@@ -88,6 +92,7 @@ impl Arguments {
         match name {
             "help" => self.help = true,
             "seconds" => self.seconds = parser.value()?.parse()?,
+            "runs" => self.runs = parser.value()?.parse::<NonZeroU64>()?.get(),
             "seed" => self.seed = Some(parser.value()?.parse()?),
             "scenario" => self.scenario = Some(parser.value()?.parse()?),
             "snapshots" => self.snapshots = true,
@@ -157,6 +162,7 @@ mod tests {
             ("--seed", "--seed"),
             ("--seed 1 --seed 2", "--seed"),
             ("--seconds soon", "--seconds"),
+            ("--runs 0", "--runs"),
             ("--snapshots=1", "--snapshots"),
             ("--scenario nonsense", "--scenario"),
             ("--seed 1 --first-seed 2", "--first-seed"),

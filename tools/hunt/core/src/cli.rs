@@ -82,5 +82,5 @@ fn run_selected_mode(runner: &TrialRunner, arguments: Arguments) -> ExitCode {
         snapshots: arguments.snapshots,
         scenario: arguments.scenario,
     };
-    run_hunt(runner, &search, arguments.slow_exit_code)
+    run_hunt(runner, &search, arguments.runs, arguments.slow_exit_code)
 }

@@ -78,7 +78,13 @@ impl Search {
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
     ) -> SearchResult {
         let clock = &Instant::now;
-        let result = self.find_failure(Scenario::generate_for_grading, run_trial, &|_| (), clock);
+        let result = self.find_failure(
+            u64::MAX,
+            Scenario::generate_for_grading,
+            run_trial,
+            &|_| (),
+            clock,
+        );
         self.shrink_failure(
             result,
             run_trial,
@@ -100,7 +106,7 @@ impl Search {
         to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
         clock: Clock<'_>,
     ) -> SearchResult {
-        let result = self.find_failure(Scenario::generate, run_trial, on_progress, clock);
+        let result = self.find_failure(u64::MAX, Scenario::generate, run_trial, on_progress, clock);
         self.shrink_with_scripting(result, run_trial, on_progress, to_scripts, clock)
     }
 
@@ -128,6 +134,7 @@ impl Search {
     /// The first such trial goes to `on_slow` at once, and is the result if no other trial fails.
     pub(crate) fn find_worst_failure(
         &self,
+        max_runs: u64,
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
         on_slow: &(dyn Fn(&Failure) + Sync),
@@ -151,6 +158,7 @@ impl Search {
             outcome
         };
         let mut result = self.find_failure(
+            max_runs,
             Scenario::generate,
             &run_despite_slowness,
             on_progress,
@@ -206,9 +214,10 @@ impl Search {
         result
     }
 
-    /// Runs trials with consecutive seeds until one fails or the time runs out.
+    /// Runs trials with consecutive seeds until one fails, or the runs or the time are used up.
     fn find_failure(
         &self,
+        max_runs: u64,
         generate_scenario: fn(u64, bool) -> Scenario,
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
@@ -241,7 +250,7 @@ impl Search {
         let started = clock();
         let batch = TrialBatch {
             workers: self.workers,
-            max_trials: u64::MAX,
+            max_trials: max_runs,
             deadline: started + self.time,
             clock,
         };
@@ -423,7 +432,7 @@ mod tests {
             };
             let slow_seeds = Mutex::new(Vec::new());
             let on_slow = |failure: &Failure| slow_seeds.lock().push(failure.first.seed);
-            let result = search.find_worst_failure(&run_trial, &|_| (), &on_slow, &clock);
+            let result = search.find_worst_failure(u64::MAX, &run_trial, &|_| (), &on_slow, &clock);
             assert_eq!(result.failure.unwrap().message, expected);
             assert_eq!(slow_seeds.into_inner(), [3]);
         }
