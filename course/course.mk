@@ -22,7 +22,8 @@ help-course: help-students
 	@echo "  make gallery           Grade submissions of every kind, and check each score (20 min)."
 	@echo "  make mutants           Check that the tests or the hunt catch each deliberate bug."
 	@echo "  make right             Check that correct solutions in other styles pass every test."
-	@echo "  make full-check        Run every check (hours). Resumes where it stopped on this commit."
+	@echo "  make full-check        Run every check outside the soak. Resumes where it stopped."
+	@echo "  make soak              Run the long random checks with new seeds, and arm-check (hours)."
 	@echo
 	@echo "For maintainers: benchmarks (see course/docs/performance.md)"
 	@echo "  make bench             Measure the libraries, and compare the tools with BASE=commit."
@@ -33,7 +34,7 @@ help-course: help-students
 
 .PHONY: help-course lab2.tar lab3.tar assessment gradescope
 .PHONY: starter-check handin-check page-check systems-check arm-check e2e gradescope-check
-.PHONY: gallery mutants right full-check bench memory bench-porcupine
+.PHONY: gallery mutants right full-check soak bench memory bench-porcupine
 
 # `deprecated_in_future` finds a deprecation before any release of Rust warns about it.
 STRICT_LINTS = $(addprefix -D ,warnings deprecated_in_future missing_docs rust_2018_idioms \
@@ -96,8 +97,14 @@ mutants:
 right:
 	course/check --of right
 
+# Each of the four long random checks has a short version in CI or in the full check.
+SOAK_CHECKS = tests/switches hunt/ten-minutes class/evenings grader-faults/every-pair 'platforms/arm-*'
+
 full-check:
-	course/check --full --resume '*'
+	course/check --full --resume '*' --except $(SOAK_CHECKS)
+
+soak:
+	FIRST_SEED=$(or $(LAB_SEED),$(shell date +%s)) HUNT=10 course/check $(SOAK_CHECKS) 'right/*' wire-formats
 
 bench-porcupine:
 	@$(CARGO) run --quiet --release --package bench -- porcupine "$(PORCUPINE)"

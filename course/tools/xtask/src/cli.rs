@@ -8,9 +8,10 @@ const CHECK_HELP: &str = "\
 Variables:
   SEEDS=N             Simulate N seeds of each test (mutants, right, grader, autolab), or measure
                       with seed N (cost)
-  FIRST_SEED=N        Start simulations and hunts at seed N (mutants, right; default: 1)
+  FIRST_SEED=N        Start simulations and hunts at seed N (mutants, right, and the checks of the
+                      soak; default: 1)
   SECONDS_PER_HUNT=N  Give up the hunt for a mutant after N seconds (default: 60)
-  HUNT=N              Also hunt a correct solution for N seconds (right, wire-formats, autolab/e2e)
+  HUNT=N              Hunt a correct solution for N seconds (right, wire-formats, autolab/e2e)
   TIME=simulated      Grade only in simulated time (grader, autolab). A few checks of the grader
                       then fail, because they expect a result from real time
   PART=2A             Grade another part than 3A (autolab/e2e)
@@ -19,7 +20,7 @@ Variables:
   KEEP_IMAGES=1       Keep the stand-in's images for a later check
   CACHE_FROM=lab3     Start with the build cache of this image (autolab/gradescope)
 
-The exit code is 1 if a check fails, and 2 if the checks cannot run.";
+The exit code is 1 if a check fails, and otherwise 2 if one cannot run on this machine.";
 
 const JUDGE_HELP: &str = "\
 Variables:
@@ -66,7 +67,7 @@ pub struct CheckOptions {
     /// List the checks instead of running them
     #[arg(long)]
     pub list: bool,
-    /// Use the settings of the full check: longer hunts, and mutants in simulation
+    /// Use the settings of the full check: hunt correct solutions, and say what catches each mutant
     #[arg(long)]
     pub full: bool,
     /// Skip the checks that have passed with --resume on this commit, with the same settings
@@ -75,6 +76,9 @@ pub struct CheckOptions {
     /// Select only among the checks of this feature
     #[arg(long, value_name = "FEATURE")]
     pub of: Option<String>,
+    /// Leave out the checks with these names
+    #[arg(long, value_name = "NAME", num_args = 1..)]
+    pub except: Vec<String>,
     /// A full name such as grader/deadlock, either half of one, or a glob such as 'grader/lab2-*'
     #[arg(value_name = "NAME")]
     pub names: Vec<String>,

@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use rustix::fs::{FlockOperation, flock};
 use std::cell::{Cell, RefCell};
 use std::env;
+use std::fmt;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -65,6 +66,16 @@ impl Repository {
             );
         }
         Ok(lock)
+    }
+}
+
+/// The error of a check that cannot run on this machine. It holds the reason.
+#[derive(Debug)]
+pub struct NotRun(String);
+
+impl fmt::Display for NotRun {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.0)
     }
 }
 
@@ -170,6 +181,16 @@ impl<'a> Context<'a> {
     /// Returns a command that runs a line of Bash, and fails if any part of the line fails.
     pub fn bash(&self, line: &str) -> Cmd<'_> {
         self.shell.cmd("bash").args(["-eo", "pipefail", "-c", line])
+    }
+
+    /// Ends the check as not run, unless this line of Bash succeeds.
+    pub fn require(&self, line: &str) -> Result<()> {
+        if !self.capture(self.bash(line))?.is_success() {
+            bail!(NotRun(format!(
+                "the check needs a machine on which this succeeds: {line}"
+            )));
+        }
+        Ok(())
     }
 
     pub fn is_installed(&self, program: &str) -> bool {

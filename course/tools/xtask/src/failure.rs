@@ -2,7 +2,7 @@
 
 use crate::case::Solution;
 use crate::context::Context;
-use crate::lab_tools::{build_hunt, compile_tests, run_hunt, with_simulation};
+use crate::lab_tools::{QUICK_BUILD, build_hunt, compile_tests, run_hunt, with_simulation};
 use crate::output::{Output, compile_regex};
 use anyhow::Result;
 use std::fmt;
@@ -113,8 +113,8 @@ pub fn find_failure(context: &Context<'_>, mutant: &Solution) -> Result<Option<F
     if let Some(failure) = simulate_listed_tests(context, mutant)? {
         return Ok(Some(failure));
     }
-    match mutant.tests.iter().rfind(|test| test.is_in_handout()) {
-        Some(test) => hunt(&test.package),
+    match mutant.package() {
+        Some(package) => hunt(package),
         None => Ok(None),
     }
 }
@@ -124,7 +124,7 @@ fn simulate_listed_tests(context: &Context<'_>, mutant: &Solution) -> Result<Opt
     let seed_count = settings.seed_count.unwrap_or(DEFAULT_SEED_COUNT);
     for strategy in STRATEGIES {
         for test in mutant.tests.iter().filter(|test| test.is_in_handout()) {
-            let options = test.cargo_options();
+            let options = [&QUICK_BUILD[..], &test.cargo_options()].concat();
             let name = &test.name;
             compile_tests(context, &options)?;
             let command = cmd!(

@@ -7,6 +7,9 @@ use anyhow::Result;
 use std::path::{Path, PathBuf};
 use xshell::{Cmd, cmd};
 
+/// The options with which cargo makes the quick build of `make next`.
+pub const QUICK_BUILD: [&str; 2] = ["--config", ".config/quick.toml"];
+
 pub struct FailedTest {
     pub name: String,
     pub message: String,

@@ -18,6 +18,7 @@ mod process;
 mod progress;
 mod runner;
 mod settings;
+mod stopwatch;
 mod surveys;
 mod workspace;
 
@@ -39,6 +40,7 @@ fn main() -> ExitCode {
     match result {
         Ok(Outcome::Passed) => ExitCode::SUCCESS,
         Ok(Outcome::Failed) => ExitCode::from(1),
+        Ok(Outcome::NotRun) => ExitCode::from(2),
         Err(error) => {
             eprintln!("error: {error:#}");
             ExitCode::from(2)
@@ -61,7 +63,10 @@ fn run(cli: Cli) -> Result<Outcome> {
 
 fn check(repository: &Repository, options: &CheckOptions) -> Result<Outcome> {
     let catalog = Catalog::load(repository)?;
-    let checks = catalog.select(&options.patterns()?)?;
+    let mut checks = catalog.select(&options.patterns()?)?;
+    for excluded in catalog.select(&options.except)? {
+        checks.retain(|check| check.name != excluded.name);
+    }
     if options.list {
         for check in checks {
             println!("{}: {}", check.name, check.description);

@@ -1,17 +1,19 @@
 //! Runs checks one after the other, and prints their progress and results.
 
 use crate::catalog::Check;
-use crate::context::{Context, Repository};
+use crate::context::{Context, NotRun, Repository};
 use crate::interrupt;
 use crate::progress::SavedProgress;
+use crate::stopwatch::Stopwatch;
 use crate::workspace;
-use anyhow::{Result, ensure};
-use std::time::Instant;
+use anyhow::{Error, Result, ensure};
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Outcome {
     Passed,
     Failed,
+    /// Nothing failed, but this machine lacks something that a check needs.
+    NotRun,
 }
 
 /// Runs the checks. With `resumes`, skips those that have passed before, and records new passes.
@@ -35,7 +37,9 @@ pub fn run_checks(
         println!("Resuming: {skipped_count} of {total} checks have passed on this commit.");
     }
 
+    let total_stopwatch = Stopwatch::start();
     let mut failed_names = Vec::new();
+    let mut names_not_run = Vec::new();
     for (index, check) in checks.iter().enumerate() {
         if has_passed(&check.name) {
             continue;
@@ -46,25 +50,43 @@ pub fn run_checks(
         };
         let position = format!("[{}/{total}{failures}]", index + 1);
         println!("{position} {}: {}", check.name, check.description);
-        let started = Instant::now();
-        if attempt(repository, |context| check.run(context))?.is_some() {
-            println!("  passed in {} s", started.elapsed().as_secs());
-            if let Some(progress) = &progress {
-                progress.record_pass(&check.name)?;
+        let stopwatch = Stopwatch::start();
+        match run_in_fresh_context(repository, |context| check.run(context))? {
+            Ok(()) => {
+                println!("  passed in {stopwatch}");
+                if let Some(progress) = &progress {
+                    progress.record_pass(&check.name)?;
+                }
             }
-        } else {
-            failed_names.push(check.name.as_str());
+            Err(error) if error.is::<NotRun>() => {
+                println!("  NOT RUN: {error}");
+                names_not_run.push(check.name.as_str());
+            }
+            Err(error) => {
+                print_error(&error);
+                println!("  FAILED after {stopwatch}");
+                failed_names.push(check.name.as_str());
+            }
         }
     }
 
-    println!();
-    if failed_names.is_empty() {
-        println!("{total} checks, 0 failed");
-        return Ok(Outcome::Passed);
+    println!("\nThe checks took {total_stopwatch}.");
+    let mut summary = format!("{total} checks, {} failed", failed_names.len());
+    if !failed_names.is_empty() {
+        summary += &format!(": {}", failed_names.join(" "));
     }
-    let names = failed_names.join(" ");
-    println!("{total} checks, {} failed: {names}", failed_names.len());
-    Ok(Outcome::Failed)
+    if !names_not_run.is_empty() {
+        let names = names_not_run.join(" ");
+        summary += &format!(", {} not run: {names}", names_not_run.len());
+    }
+    println!("{summary}");
+    Ok(if !failed_names.is_empty() {
+        Outcome::Failed
+    } else if !names_not_run.is_empty() {
+        Outcome::NotRun
+    } else {
+        Outcome::Passed
+    })
 }
 
 pub fn require_several_seeds(repository: &Repository) -> Result<()> {
@@ -93,6 +115,21 @@ pub fn attempt<T>(
     repository: &Repository,
     task: impl FnOnce(&Context<'_>) -> Result<T>,
 ) -> Result<Option<T>> {
+    match run_in_fresh_context(repository, task)? {
+        Ok(value) => Ok(Some(value)),
+        Err(error) => {
+            print_error(&error);
+            println!("  FAILED");
+            Ok(None)
+        }
+    }
+}
+
+/// Returns the task's own result. The outer error means that no further task should run.
+fn run_in_fresh_context<T>(
+    repository: &Repository,
+    task: impl FnOnce(&Context<'_>) -> Result<T>,
+) -> Result<Result<T>> {
     // A run that was killed may have left its copy behind.
     workspace::remove_copy(&repository.root)?;
     let context = Context::new(repository)?;
@@ -100,14 +137,11 @@ pub fn attempt<T>(
     workspace::remove_copy(&repository.root)?;
     context.clean_up()?;
     interrupt::fail_if_requested()?;
-    match result {
-        Ok(value) => Ok(Some(value)),
-        Err(error) => {
-            for line in format!("{error:#}").lines() {
-                println!("  {line}");
-            }
-            println!("  FAILED");
-            Ok(None)
-        }
+    Ok(result)
+}
+
+fn print_error(error: &Error) {
+    for line in format!("{error:#}").lines() {
+        println!("  {line}");
     }
 }

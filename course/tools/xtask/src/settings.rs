@@ -3,8 +3,6 @@
 use anyhow::{Result, bail};
 use std::env;
 
-/// How long the full check hunts each correct solution, once for Raft and once for the service.
-const FULL_HUNT_SECONDS: u64 = 10;
 const FULL_SECONDS_PER_MUTANT: u64 = 600;
 
 #[derive(Debug)]
@@ -14,7 +12,7 @@ pub struct Settings {
     pub seed_count: Option<u64>,
     pub first_seed: u64,
     pub seconds_per_mutant: u64,
-    /// How long to hunt a correct solution. `None` means not at all.
+    /// How long to hunt a correct solution, in place of a fixed number of runs.
     pub hunt_seconds: Option<u64>,
     pub survey_run_count: u64,
     pub fault_weights: Option<String>,
@@ -32,15 +30,14 @@ pub struct Settings {
 impl Settings {
     pub fn from_environment(is_full: bool) -> Result<Settings> {
         let hunt_seconds = match read_text("HUNT").as_deref() {
-            Some("0") => None,
-            Some(_) => read_count("HUNT")?,
-            None => is_full.then_some(FULL_HUNT_SECONDS),
+            Some("0") => Some(0),
+            _ => read_count("HUNT")?,
         };
         let default_seconds_per_mutant = if is_full { FULL_SECONDS_PER_MUTANT } else { 60 };
         let styles = read_text("STYLES").unwrap_or_default();
-        let first_seed = match read_count("FIRST_SEED")? {
+        let first_seed = match read_seed("FIRST_SEED")? {
             Some(seed) => seed,
-            None => read_seed()?.unwrap_or(1),
+            None => read_seed("LAB_SEED")?.unwrap_or(1),
         };
         Ok(Settings {
             is_full,
@@ -79,15 +76,15 @@ fn read_count(name: &str) -> Result<Option<u64>> {
     }
 }
 
-/// Reads `LAB_SEED`, for which 0 is the same as none.
-fn read_seed() -> Result<Option<u64>> {
-    let Some(value) = read_text("LAB_SEED") else {
+/// Reads a seed, for which 0 is the same as none.
+fn read_seed(name: &str) -> Result<Option<u64>> {
+    let Some(value) = read_text(name) else {
         return Ok(None);
     };
     match value.parse() {
         Ok(0) => Ok(None),
         Ok(seed) => Ok(Some(seed)),
-        Err(_) => bail!("LAB_SEED={value} is invalid. Use a positive integer."),
+        Err(_) => bail!("{name}={value} is invalid. Use a positive integer."),
     }
 }
 

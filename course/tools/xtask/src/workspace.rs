@@ -244,6 +244,15 @@ fn run_briefly(command: Cmd<'_>, error_message: &str) -> Result<()> {
     errors.ensure(output.status.success(), error_message)
 }
 
+/// Ends the check as not run, unless this machine can build an autograder's image.
+pub fn require_image_builder(context: &Context<'_>) -> Result<()> {
+    if context.settings.uses_real_docker {
+        context.require("docker info")
+    } else {
+        context.require("unshare --mount true && command -v mmdebstrap")
+    }
+}
+
 /// Puts the stand-in for Docker on the `PATH`, unless the settings ask for Docker itself.
 pub fn use_mock_docker(context: &Context<'_>) -> Result<()> {
     if context.settings.uses_real_docker {

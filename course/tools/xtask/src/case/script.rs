@@ -4,8 +4,9 @@ use super::directive::{Directive, parse_directives, set_once};
 use crate::output::compile_regex;
 use anyhow::{Context as _, Result, bail, ensure};
 
-const KEYWORDS: [&str; 10] = [
-    "What", "Base", "Set", "Type", "Refused", "Start", "Until", "Prints", "Lacks", "Replays",
+const KEYWORDS: [&str; 11] = [
+    "What", "Needs", "Base", "Set", "Type", "Refused", "Start", "Until", "Prints", "Lacks",
+    "Replays",
 ];
 
 pub struct Script {
@@ -14,6 +15,10 @@ pub struct Script {
 }
 
 pub enum Step {
+    /// The check is not run unless this command succeeds.
+    Require {
+        line: String,
+    },
     /// Changes into a fresh clone that has this solution.
     EnterClone {
         solution: String,
@@ -87,6 +92,7 @@ impl Parser {
         }
         match directive.keyword {
             "What" => set_once(&mut self.description, value)?,
+            "Needs" => self.steps.push(Step::Require { line: value }),
             "Base" => self.steps.push(Step::EnterClone { solution: value }),
             "Set" => {
                 let (name, value) = value.split_once('=').context("expected Set: NAME=VALUE")?;

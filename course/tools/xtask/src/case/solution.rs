@@ -98,6 +98,13 @@ impl Solution {
         self.name.rsplit('/').next().unwrap_or_default()
     }
 
+    /// Returns the package whose hunt or tests are meant to catch a mutant.
+    pub fn package(&self) -> Option<&str> {
+        let test = self.tests.iter().rfind(|test| test.is_in_handout());
+        let test_package = test.map(|test| test.package.as_str());
+        self.hunt_package.as_deref().or(test_package)
+    }
+
     pub fn supports_snapshots(&self) -> bool {
         !self.skipped_tests.iter().any(|word| word == "3b")
     }

@@ -4,13 +4,14 @@ use super::grader::assert_feedback;
 use crate::context::Context;
 use crate::lab_tools::{pack_submission, total_points};
 use crate::output::Output;
-use crate::workspace::{enter_copy, use_mock_docker};
+use crate::workspace::{enter_copy, require_image_builder, use_mock_docker};
 use anyhow::{Context as _, Result, ensure};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use xshell::{Cmd, cmd};
 
+const FULL_HUNT_SECONDS: u64 = 10;
 const DEFAULT_IMAGE_JOBS: [&str; 6] = [
     "reference",
     "reference",
@@ -90,10 +91,17 @@ pub fn check_autolab(context: &Context<'_>) -> Result<()> {
     if let Some(seed_count) = settings.seed_count {
         options += &format!(" --seeds {seed_count}");
     }
-    if let Some(seconds) = settings.hunt_seconds {
+    let default_seconds = if settings.is_full {
+        FULL_HUNT_SECONDS
+    } else {
+        0
+    };
+    let seconds = settings.hunt_seconds.unwrap_or(default_seconds);
+    if seconds > 0 {
         // Deduct points for a bug, so that this check fails if the hunt finds one.
         options += &format!(" --hunt {seconds} --hunt-points 10");
     }
+    require_image_builder(context)?;
     use_mock_docker(context)?;
     context.run(cmd!(context.shell, "make handin LAB={lab}"))?;
     let assessment = Assessment::build(context, lab, &[options])?;
@@ -186,6 +194,7 @@ pub fn grade_in_image(context: &Context<'_>, names: &[String]) -> Result<()> {
 
 pub fn check_gradescope(context: &Context<'_>) -> Result<()> {
     let shell = &context.shell;
+    require_image_builder(context)?;
     use_mock_docker(context)?;
     context.run(cmd!(shell, "make handin"))?;
     build_gradescope_image(context, "")?;
@@ -226,6 +235,7 @@ pub fn check_gradescope(context: &Context<'_>) -> Result<()> {
 /// Grades part 2D, with and without the line that turns on its tests.
 pub fn check_gradescope_2d(context: &Context<'_>) -> Result<()> {
     let shell = &context.shell;
+    require_image_builder(context)?;
     use_mock_docker(context)?;
     context.run(cmd!(shell, "make handin LAB=2D"))?;
     build_gradescope_image(context, "2D")?;

@@ -3,11 +3,12 @@
 use crate::case::{ListedTest, Solution};
 use crate::context::Context;
 use crate::failure::{Failure, STRATEGIES, find_failure, run_replay_command};
-use crate::lab_tools::{compile_tests, failed_tests, with_simulation};
-use anyhow::{Result, bail};
+use crate::lab_tools::{QUICK_BUILD, compile_tests, failed_tests, with_simulation};
+use anyhow::{Context as _, Result, bail};
 use std::time::Duration;
 use xshell::{Cmd, cmd};
 
+const EXTRA_SUFFIX: &str = "_extra";
 const REAL_TIME_ROUNDS: usize = 3;
 const REAL_TIME_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -20,17 +21,62 @@ pub fn check(context: &Context<'_>, mutant: &Solution) -> Result<()> {
     assert_diagnosis(mutant, &failure)?;
     run_replay_command(context, &failure.message)?.assert_contains(&failure.headline)?;
 
+    if context.settings.is_full {
+        let catcher = find_simplest_catcher(context, mutant, &failure)?;
+        println!("  enough to catch it: {catcher}");
+    }
     if mutant.hunt_package.is_some() {
         return Ok(());
-    }
-    for test in &mutant.tests {
-        compile_tests(context, &test.cargo_options())?;
     }
     match context.settings.seed_count {
         Some(seed_count) => count_failing_seeds(context, mutant, seed_count),
         None if context.settings.is_full && failure.test.is_some() => Ok(()),
         None => catch_in_real_time(context, mutant),
     }
+}
+
+/// Says how much a course has to run to catch the mutant, for the table in `mutants.md`.
+fn find_simplest_catcher(
+    context: &Context<'_>,
+    mutant: &Solution,
+    failure: &Failure,
+) -> Result<&'static str> {
+    let package = mutant
+        .package()
+        .context("the mutant names no test of the lab")?;
+    let options = &[QUICK_BUILD, ["-p", package], ["--test", "test_test"]].concat();
+    let fails = |filter: &[&str]| -> Result<bool> {
+        let command = cmd!(
+            context.shell,
+            "cargo test -q {options...} -- --format json {filter...}"
+        );
+        // A leaked thread costs no points.
+        let command =
+            with_simulation(command, context.settings.first_seed, 1).env("LAB_STRICT", "");
+        let output = context.capture(command)?;
+        let has_failed = !failed_tests(&output).is_empty();
+        output.ensure(has_failed || output.is_success(), "the tests could not run")?;
+        Ok(has_failed)
+    };
+    let graded_test = failure
+        .test
+        .as_deref()
+        .filter(|name| !name.ends_with(EXTRA_SUFFIX));
+    // One test is much quicker than all of them.
+    if let Some(name) = graded_test
+        && fails(&["--exact", name])?
+    {
+        return Ok("the graded tests");
+    }
+    Ok(if fails(&["--skip", EXTRA_SUFFIX])? {
+        "the graded tests"
+    } else if fails(&[EXTRA_SUFFIX])? {
+        "the extra tests"
+    } else if failure.test.is_some() {
+        "more seeds or LAB_STRICT"
+    } else {
+        "the hunt"
+    })
 }
 
 fn assert_diagnosis(mutant: &Solution, failure: &Failure) -> Result<()> {
@@ -60,6 +106,7 @@ fn test_command<'a>(context: &'a Context<'_>, test: &ListedTest) -> Cmd<'a> {
 fn catch_in_real_time(context: &Context<'_>, mutant: &Solution) -> Result<()> {
     for round in 1..=REAL_TIME_ROUNDS {
         for test in &mutant.tests {
+            compile_tests(context, &test.cargo_options())?;
             let mut process = context.start(test_command(context, test))?;
             let has_exited = process.wait(REAL_TIME_TIMEOUT)?;
             let output = process.output()?;

@@ -11,7 +11,8 @@ const ARM_TARGET: &str = "aarch64-unknown-linux-gnu";
 
 /// The emulator runs inside the process that it emulates. It adds a thread, so the process counts
 /// one too many and refuses to fork. Its own memory also counts toward `ulimit -v`.
-const TESTS_THAT_CANNOT_BE_EMULATED: [&str; 5] = [
+const TESTS_THAT_CANNOT_BE_EMULATED: [&str; 6] = [
+    "a_limit_on_data_counts_only_the_top_of_each_stack",
     "a_simulation_has_few_kernel_threads",
     "a_failed_fork_does_not_start_its_parent_again",
     "run_in_a_fork_matches_the_run_in_a_new_process",
@@ -151,24 +152,11 @@ pub fn check_arm_address_space(context: &Context<'_>) -> Result<()> {
     simulate_on_arm(context, "kvraft", "test_snapshot_rpc_3b", &variables)
 }
 
-/// Fails unless this machine can cross-compile and emulate aarch64 binaries.
 fn prepare_emulator(context: &Context<'_>) -> Result<()> {
-    ensure!(
-        !cfg!(target_arch = "aarch64"),
-        "this machine is already aarch64. Run make sim to test the simulator."
-    );
     let linker = "aarch64-linux-gnu-gcc";
-    ensure!(
-        context.is_installed(linker) && context.is_installed("qemu-aarch64"),
-        "the cross-compiler or the emulator is missing. \
-         Run: apt-get install gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user"
-    );
+    context.require(&format!("command -v {linker}"))?;
     // The harness starts a process for each test, so the kernel itself must hand binaries to qemu.
-    ensure!(
-        Path::new("/proc/sys/fs/binfmt_misc/qemu-aarch64").exists(),
-        "qemu is not registered with the kernel. \
-         Run this (on the host, if you are in a container): apt-get install qemu-user-binfmt"
-    );
+    context.require("test -e /proc/sys/fs/binfmt_misc/qemu-aarch64")?;
     let shell = &context.shell;
     shell.set_var("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", linker);
     shell.set_var("QEMU_LD_PREFIX", "/usr/aarch64-linux-gnu");

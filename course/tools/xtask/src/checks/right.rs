@@ -8,20 +8,31 @@ use anyhow::Result;
 use xshell::cmd;
 
 const TEST_OPTIONS: [&str; 6] = ["-p", "raft", "-p", "kvraft", "--test", "test_test"];
-/// How long a solution with a `Lacks` header is hunted if the settings ask for no hunt.
-const MIN_HUNT_SECONDS: u64 = 8;
+/// The length of each hunt in the full check.
+const SHORT_HUNT_RUNS: u64 = 100;
+/// The length of each hunt for a solution with a `Lacks` header, which is about the hunt's output.
+const LONG_HUNT_RUNS: u64 = 1000;
+/// A hunt that counts its runs fails the check if it needs longer than this.
+const COUNTED_HUNT_TIMEOUT_SECONDS: u64 = 1800;
 
 pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
     let passed_tests = assert_tests_pass(context, solution)?;
+    let settings = context.settings;
     let needs_hunt = !solution.forbidden_texts.is_empty();
-    let default_seconds = needs_hunt.then_some(MIN_HUNT_SECONDS);
-    if let Some(seconds) = context.settings.hunt_seconds.or(default_seconds) {
-        for package in ["raft", "kvraft"] {
-            assert_hunt_passes(context, solution, package, seconds)?;
-        }
-        if passed_tests.iter().any(|test| test.ends_with("_2d")) {
-            hunt_with_options(context, solution, "raft", seconds, &["--snapshots"])?;
-        }
+    let wants_hunt = settings.hunt_seconds.map_or(settings.is_full, |s| s > 0);
+    if !needs_hunt && !wants_hunt {
+        return Ok(());
+    }
+    let run_count = if needs_hunt {
+        LONG_HUNT_RUNS
+    } else {
+        SHORT_HUNT_RUNS
+    };
+    for package in ["raft", "kvraft"] {
+        assert_hunt_passes(context, solution, package, run_count)?;
+    }
+    if passed_tests.iter().any(|test| test.ends_with("_2d")) {
+        hunt_with_options(context, solution, "raft", run_count, &["--snapshots"])?;
     }
     Ok(())
 }
@@ -65,30 +76,41 @@ fn assert_tests_pass(context: &Context<'_>, solution: &Solution) -> Result<Vec<S
     )))
 }
 
+/// Hunts for `run_count` runs, or else for the time that the settings ask for.
 pub fn assert_hunt_passes(
     context: &Context<'_>,
     solution: &Solution,
     package: &str,
-    seconds: u64,
+    run_count: u64,
 ) -> Result<Output> {
     let mut options = Vec::new();
     if package == "kvraft" && solution.supports_snapshots() {
         options.push("--snapshots");
     }
-    hunt_with_options(context, solution, package, seconds, &options)
+    hunt_with_options(context, solution, package, run_count, &options)
 }
 
 fn hunt_with_options(
     context: &Context<'_>,
     solution: &Solution,
     package: &str,
-    seconds: u64,
+    run_count: u64,
     options: &[&str],
 ) -> Result<Output> {
     let binary = build_hunt(context, package)?;
-    let output = run_hunt(context, &binary, seconds, options)?;
+    let first_seed = format!("--first-seed={}", context.settings.first_seed);
+    let max_runs = format!("--runs={run_count}");
+    let mut all_options = [options, &[&first_seed]].concat();
+    let (seconds, expected_runs) = match context.settings.hunt_seconds {
+        Some(seconds @ 1..) => (seconds, "[1-9][0-9]*".to_string()),
+        _ => {
+            all_options.push(&max_runs);
+            (COUNTED_HUNT_TIMEOUT_SECONDS, run_count.to_string())
+        }
+    };
+    let output = run_hunt(context, &binary, seconds, &all_options)?;
     output.ensure(output.is_success(), format!("the {package} hunt failed"))?;
-    let summary = output.assert_matches("^hunt: [1-9][0-9]* runs? in ")?;
+    let summary = output.assert_matches(&format!("^hunt: {expected_runs} runs? in "))?;
     for text in &solution.forbidden_texts {
         output.assert_lacks(text)?;
     }

@@ -15,6 +15,7 @@ pub fn run_script(context: &Context<'_>, name: &str, script: &Script) -> Result<
     }
     for step in &script.steps {
         match step {
+            Step::Require { line } => context.require(line)?,
             Step::EnterClone { solution } => {
                 enter_clone(context, context.repository.solution(solution)?)?;
                 // Without this, a program would use the real workspace, where its binary is.

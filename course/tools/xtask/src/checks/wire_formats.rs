@@ -6,6 +6,8 @@ use crate::workspace::enter_copy;
 use anyhow::Result;
 use xshell::cmd;
 
+const HUNT_RUNS: u64 = 200;
+
 /// The values of `WIRE_FORMAT` that the adapters accept.
 pub const WIRE_FORMATS: [&str; 9] = [
     "figure-2",
@@ -28,14 +30,13 @@ pub fn install_adapters(context: &Context<'_>) -> Result<()> {
 
 pub fn check_correct_solution(context: &Context<'_>) -> Result<()> {
     let solution = context.repository.solution("right/frozen")?;
-    let seconds = context.settings.hunt_seconds.unwrap_or(2);
     enter_copy(context, solution)?;
     install_adapters(context)?;
     for format in WIRE_FORMATS {
         println!("  {format}:");
         context.shell.set_var("WIRE_FORMAT", format);
         for package in ["raft", "kvraft"] {
-            let output = assert_hunt_passes(context, solution, package, seconds)?;
+            let output = assert_hunt_passes(context, solution, package, HUNT_RUNS)?;
             output.assert_lacks("could not check")?;
         }
     }

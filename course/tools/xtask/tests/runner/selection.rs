@@ -15,6 +15,19 @@ fn a_pattern_that_selects_nothing_is_an_error() {
 }
 
 #[test]
+fn a_check_that_cannot_run_is_named_in_the_last_line_unless_it_is_left_out() {
+    let repository = Repository::new();
+    for (name, needed) in [("able", "true"), ("unable", "false")] {
+        let text = format!("What: A demo.\nNeeds: {needed}\nType: true");
+        repository.write(&format!("course/checks/demo/{name}.check"), &text);
+    }
+    repository
+        .run("check demo")
+        .assert_is_rejected("2 checks, 0 failed, 1 not run: demo/unable\n");
+    repository.run("check demo --except unable").assert_passes();
+}
+
+#[test]
 fn a_released_name_selects_its_check() {
     let repository = Repository::new();
     repository.write("course/checks/grader/one.check", "What: One.\nType: false");
