@@ -3,34 +3,19 @@
 use cluster::Action;
 use hunt::{Incarnation, NodeDriver, TrialRun};
 use labrpc::{ClientEnd, Server, Service, make_service};
-use parking_lot::Mutex;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 fn main() -> ExitCode {
-    harness::run_with_simulated(
-        &[],
-        &[
-            (
-                "holds_are_recorded_as_steps_and_released",
-                holds_are_recorded_as_steps_and_released,
-            ),
-            (
-                "crashes_stop_when_too_many_threads_leak",
-                crashes_stop_when_too_many_threads_leak,
-            ),
-            (
-                "links_are_fast_after_the_last_fault",
-                links_are_fast_after_the_last_fault,
-            ),
-            (
-                "crash_after_request_affects_only_the_sender",
-                crash_after_request_affects_only_the_sender,
-            ),
-        ],
-    )
+    const TESTS: &[harness::Test] = &harness::tests! {
+        holds_are_recorded_as_steps_and_released
+        crashes_stop_when_too_many_threads_leak
+        links_are_fast_after_the_last_fault
+        crash_after_request_affects_only_the_sender
+    };
+    harness::run_with_simulated(&[], TESTS)
 }
 
 /// A slow link must become fast again even if a server is down when the faults end. In this
@@ -201,25 +186,18 @@ impl labrpc::Receiver for StubServer {
 }
 
 impl NodeDriver for StubDriver {
-    type Disk = Mutex<()>;
+    type Disk = ();
     type Server = Arc<StubServer>;
 
-    fn copy(_disk: &Mutex<()>) -> Mutex<()> {
-        Mutex::default()
-    }
+    fn copy((): &()) {}
 
-    fn on_save(
-        _: &Mutex<()>,
-        _: impl Fn() + Send + Sync + 'static,
-        _: impl Fn() + Send + Sync + 'static,
-    ) {
-    }
+    fn on_save((): &(), _before: impl Fn(), _after: impl Fn()) {}
 
     fn start(
         &self,
         number: usize,
         ends: Vec<ClientEnd>,
-        _disk: Arc<Mutex<()>>,
+        _disk: Arc<()>,
         _incarnation: Incarnation,
     ) -> Arc<StubServer> {
         self.start_count.fetch_add(1, Ordering::SeqCst);

@@ -9,16 +9,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 fn main() -> ExitCode {
-    harness::run_with_simulated(
-        &[],
-        &[
-            (
-                "a_save_during_a_crash_is_copied",
-                a_save_during_a_crash_is_copied,
-            ),
-            ("new_snapshots_are_counted", new_snapshots_are_counted),
-        ],
-    )
+    const TESTS: &[harness::Test] = &harness::tests! {
+        a_save_during_a_crash_is_copied
+        new_snapshots_are_counted
+    };
+    harness::run_with_simulated(&[], TESTS)
 }
 
 /// A crash takes several steps, and the server's threads keep running in between. If the audit

@@ -13,18 +13,12 @@ use std::time::{Duration, Instant};
 const TICK: Duration = Duration::from_millis(10);
 
 fn main() -> ExitCode {
-    const TESTS: &[harness::Test] = &[
-        ("a_quick_kill_has_returned", a_quick_kill_has_returned),
-        ("a_slow_kill_is_left_behind", a_slow_kill_is_left_behind),
-        (
-            "the_test_never_drops_a_server",
-            the_test_never_drops_a_server,
-        ),
-        (
-            "only_leaked_threads_are_suspended",
-            only_leaked_threads_are_suspended,
-        ),
-    ];
+    const TESTS: &[harness::Test] = &harness::tests! {
+        a_quick_kill_has_returned
+        a_slow_kill_is_left_behind
+        the_test_never_drops_a_server
+        only_leaked_threads_are_suspended
+    };
     harness::run_with_simulated(&[], TESTS)
 }
 
