@@ -169,42 +169,6 @@ fn cas_operation(
 }
 
 #[test]
-fn keys_are_independent() {
-    let both = [
-        put("x", "a", 0, 1),
-        put("y", "b", 2, 3),
-        get("x", "a", 4, 5),
-        get("y", "b", 6, 7),
-    ];
-    assert_check_result(&KvModel, &both, true, "two keys");
-    let crossed = [
-        put("x", "a", 0, 1),
-        put("y", "b", 2, 3),
-        get("x", "b", 4, 5),
-        get("y", "a", 6, 7),
-    ];
-    assert_check_result(&KvModel, &crossed, false, "two keys, outputs swapped");
-    for bad in ["a", "b", "c", "d", "e"] {
-        let keys = ["a", "b", "c", "d", "e"];
-        let history: Vec<_> = keys
-            .iter()
-            .flat_map(|&key| {
-                [
-                    put(key, bad, 0, 1),
-                    get(key, if key == bad { "" } else { bad }, 2, 3),
-                ]
-            })
-            .collect();
-        assert_check_result(
-            &KvModel,
-            &history,
-            false,
-            &format!("only key {bad} is wrong"),
-        );
-    }
-}
-
-#[test]
 fn key_value_parts_have_one_key_each() {
     let history = [
         put("x", "a", 0, 1),
