@@ -117,14 +117,6 @@ fn infer_entry_terms(appends: &mut RequestType) {
     }
 }
 
-/// Returns the lowest value that the field `slot` has in any request.
-fn lowest_value(appends: &RequestType, slot: usize) -> Option<IntegerValue> {
-    let requests = appends.requests.iter();
-    requests
-        .filter_map(|request| appends.value(request, slot))
-        .min()
-}
-
 /// Returns the fields that could be `prevLogIndex`. A field is ruled out if reading it that way
 /// would give a leader two different commands at one index.
 fn infer_prev_log_index_slots(
@@ -153,12 +145,12 @@ fn infer_prev_log_index_slots(
             })
         };
         let starts_empty = !observations.has_all_rpcs
-            || lowest_value(appends, *slot) <= Some(IntegerValue::Number(1));
+            || appends.lowest_value(*slot) <= Some(IntegerValue::Number(1));
         starts_empty && appends.requests.iter().all(&mut has_one_command_per_index)
     });
     // A leader's `prevLogIndex` changes as its followers' logs grow.
     let varies = |slot: &usize| {
-        let lowest = lowest_value(appends, *slot);
+        let lowest = appends.lowest_value(*slot);
         let mut requests = appends.requests.iter();
         requests.any(|request| appends.value(request, *slot) > lowest)
     };
@@ -241,7 +233,7 @@ fn measure_index_offset(
     rpcs: &[RaftRpc],
 ) -> Option<i64> {
     let from_commands = || offset_from_commands(appends, slot, observations);
-    let lowest = lowest_value(appends, slot)?;
+    let lowest = appends.lowest_value(slot)?;
     let from_succession = || offset_from_consecutive_requests(appends, slot, lowest, rpcs);
     let has_term_zero = |request: &Request| {
         appends.value(request, slot) == Some(lowest)
@@ -255,7 +247,7 @@ fn measure_index_offset(
     // If the first leader never got to send its first entry, 0 may be that entry's index. But then
     // its empty commit index shows how the solution writes "no entry".
     let is_zero_empty = || {
-        let has_other_empty = |other| lowest_value(appends, other) < Some(IntegerValue::Number(0));
+        let has_other_empty = |other| appends.lowest_value(other) < Some(IntegerValue::Number(0));
         appends.requests.iter().any(has_term_zero)
             || !appends.schema.integer_slots().any(has_other_empty)
     };
@@ -434,7 +426,7 @@ fn infer_commit_offset(
     let reaches_end = |offset: i64| {
         values_with_highest_sent_index(appends, slot).any(|(number, sent)| number + offset == sent)
     };
-    let offset = match lowest_value(appends, slot) {
+    let offset = match appends.lowest_value(slot) {
         Some(IntegerValue::Number(..0)) => Some(1),
         Some(IntegerValue::Nothing)
             if values_with_highest_sent_index(appends, slot).any(|(number, _)| number == 0) =>
