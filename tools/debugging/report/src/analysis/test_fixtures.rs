@@ -13,6 +13,7 @@
 //! | `9 takes 1 7` | The service of server 1 in part 2D calls `snapshot` with index 7. |
 //! | `9 saves 1` | Server 1 persists a snapshot. |
 //! | `9 state 1 4` | `get_state()` on server 1 returns term 4. |
+//! | `9 state 1 4 leader` | It also returns that server 1 is the leader. |
 //! | `9 shutdown begins` | The test stops the cluster. |
 //! | `9 test fails` | The recording ends. |
 //! | `0 servers 5` | The cluster has five servers instead of three. |
@@ -71,7 +72,7 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
             "state" => {
                 let state = ServerState {
                     term: parse_number(words[3]),
-                    is_leader: false,
+                    is_leader: words.get(4) == Some(&"leader"),
                 };
                 servers.record_state(at, at, parse_number(words[2]), state);
             }

@@ -11,11 +11,11 @@ use crate::analysis::recording::Recording;
 use crate::analysis::safety::first_safety_violation;
 use crate::analysis::safety::log_evidence::CheckerInput;
 use crate::analysis::safety::raft_model::{InjectedBug, run_model};
-use crate::analysis::test_fixtures::{MILLISECOND, recording_from_script};
+use crate::analysis::test_fixtures::recording_from_script;
 use labgob::Bytes;
 use labrpc::{Outlines, Step};
-use lines::ServerState;
 use record::{RecordedRpcs, Sender};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 const SEED_COUNT: u64 = 300;
@@ -57,6 +57,14 @@ fn encode_and_decode(truth: &Recording, format: impl Fn(&RaftRpc) -> EncodedRpc)
         &record_in_format(truth, format),
         true,
     )
+}
+
+/// Encodes the request of `rpc` with Figure 2's names, and replaces its reply with `reply`.
+fn encode_with_reply<R: Serialize + DeserializeOwned>(rpc: &RaftRpc, reply: &R) -> EncodedRpc {
+    let mut encoded = FORMATS[0].1(rpc);
+    encoded.outlines.reply = labgob::outline::<R>;
+    encoded.reply = labgob::encode(reply).unwrap();
+    encoded
 }
 
 /// Returns the name and value of each field of `rpc` that the checkers rely on.
@@ -477,15 +485,9 @@ fn appended_entries_goes_by_names() {
 
 #[test]
 fn term_that_always_equals_the_senders_number_is_still_found() {
-    let mut truth = recording_from_script("5 1>0 append 1 0/0 yes; 15 2>0 append 2 0/0 yes");
-    for (millis, server) in [(4, 1), (14, 2)] {
-        let at = millis * MILLISECOND;
-        let state = ServerState {
-            term: server as u64,
-            is_leader: true,
-        };
-        truth.servers.record_state(at, at, server, state);
-    }
+    let truth = recording_from_script(
+        "4 state 1 1 leader; 5 1>0 append 1 0/0 yes; 14 state 2 2 leader; 15 2>0 append 2 0/0 yes",
+    );
     let read = encode_and_decode(&truth, FORMATS[6].1);
     assert_eq!(
         (read.rpcs[1].kind, read.rpcs[1].term),
@@ -497,16 +499,10 @@ fn term_that_always_equals_the_senders_number_is_still_found() {
 fn snapshot_index_is_not_taken_for_a_term_that_equals_the_leaders_number() {
     // Server 1 leads term 1, and later the term that equals the index of its snapshot.
     for index in 2..12 {
-        let mut truth = recording_from_script(&format!(
-            "5 1>0 append 1 0/0 [1] yes; 10 1>2 snapshot 1 {index}/1 yes; \
-             3005 1>0 append {index} 1/1 yes"
+        let truth = recording_from_script(&format!(
+            "4 state 1 1 leader; 5 1>0 append 1 0/0 [1] yes; 10 1>2 snapshot 1 {index}/1 yes; \
+             20 state 1 1 leader; 3004 state 1 {index} leader; 3005 1>0 append {index} 1/1 yes"
         ));
-        for (millis, term) in [(4, 1), (20, 1), (3004, index)] {
-            let at = millis * MILLISECOND;
-            let is_leader = true;
-            let state = ServerState { term, is_leader };
-            truth.servers.record_state(at, at, 1, state);
-        }
         for (name, format) in FORMATS {
             let term = encode_and_decode(&truth, format).rpcs[1].term;
             assert!(
@@ -532,13 +528,10 @@ fn candidate_with_any_name_is_found_although_only_one_server_campaigned() {
 #[test]
 fn repliers_number_is_not_taken_for_its_term() {
     // Server 2 answers one snapshot in term 1 and one in term 2.
-    let mut truth = recording_from_script("10 0>2 snapshot 1 5/1 yes; 30 1>2 snapshot 2 6/1 yes");
-    for (millis, term) in [(5, 1), (25, 2), (40, 2)] {
-        let at = millis * MILLISECOND;
-        let is_leader = false;
-        let state = ServerState { term, is_leader };
-        truth.servers.record_state(at, at, 2, state);
-    }
+    let truth = recording_from_script(
+        "5 state 2 1; 10 0>2 snapshot 1 5/1 yes; 25 state 2 2; 30 1>2 snapshot 2 6/1 yes; \
+         40 state 2 2",
+    );
     macro_rules! assert_terms_are_read {
         ($number:ident) => {{
             #[derive(Serialize, Deserialize)]
@@ -547,14 +540,11 @@ fn repliers_number_is_not_taken_for_its_term() {
                 sender_term: u64,
             }
             let read = encode_and_decode(&truth, |rpc| {
-                let mut encoded = FORMATS[0].1(rpc);
                 let reply = Reply {
                     $number: rpc.to,
                     sender_term: rpc.reply_term.unwrap(),
                 };
-                encoded.outlines.reply = labgob::outline::<Reply>;
-                encoded.reply = labgob::encode(&reply).unwrap();
-                encoded
+                encode_with_reply(rpc, &reply)
             });
             let terms: Vec<_> = read.rpcs.iter().map(|rpc| rpc.reply_term).collect();
             assert_eq!(terms, [Some(1), Some(2)], stringify!($number));
@@ -574,13 +564,9 @@ fn variant_name_gives_the_verdict_if_the_leader_never_reacts_to_it() {
             enum Reply {
                 $variant { hint: u64 },
             }
-            let read = encode_and_decode(&truth, |rpc| {
-                let mut encoded = FORMATS[0].1(rpc);
-                if rpc.kind == RpcKind::Append {
-                    encoded.outlines.reply = labgob::outline::<Reply>;
-                    encoded.reply = labgob::encode(&Reply::$variant { hint: 2 }).unwrap();
-                }
-                encoded
+            let read = encode_and_decode(&truth, |rpc| match rpc.kind {
+                RpcKind::Append => encode_with_reply(rpc, &Reply::$variant { hint: 2 }),
+                _ => FORMATS[0].1(rpc),
             });
             assert_eq!(read.rpcs[1].is_granted, $expected, stringify!($variant));
         })*};
@@ -601,7 +587,7 @@ struct AppendArgs {
 /// Encodes AppendEntries with one entry, whose command is `command`.
 fn encode_append<R>(rpc: &RaftRpc, command: &[u8], reply: &R) -> EncodedRpc
 where
-    R: Serialize + serde::de::DeserializeOwned,
+    R: Serialize + DeserializeOwned,
 {
     let args = AppendArgs {
         term: rpc.term.unwrap(),
@@ -733,13 +719,8 @@ fn a_reply_that_only_confirms_delivery_is_no_consent() {
     struct Delivered {
         ok: bool,
     }
-    fn with_reply<R>(rpc: &RaftRpc, reply: &R) -> EncodedRpc
-    where
-        R: Serialize + serde::de::DeserializeOwned,
-    {
-        let mut encoded = FORMATS[0].1(rpc);
-        encoded.outlines.reply = labgob::outline::<R>;
-        encoded.reply = labgob::encode(reply).unwrap();
+    fn with_reply<R: Serialize + DeserializeOwned>(rpc: &RaftRpc, reply: &R) -> EncodedRpc {
+        let mut encoded = encode_with_reply(rpc, reply);
         if rpc.kind == RpcKind::Snapshot {
             // This stands for the RPC that carries the real answers.
             encoded.method = "Raft.Answer";
@@ -754,14 +735,8 @@ fn a_reply_that_only_confirms_delivery_is_no_consent() {
     ];
     let mut truth = recording_from_script(
         "1 0>1 vote 2 0/0 yes; 5 2>1 vote 2 0/0 no; 6 1>0 snapshot 2 0/0 yes; \
-         10*9+10 0>1 append 2 0/0 yes",
+         9 state 0 2 leader; 10*9+10 0>1 append 2 0/0 yes",
     );
-    let at = 9 * MILLISECOND;
-    let leader = ServerState {
-        term: 2,
-        is_leader: true,
-    };
-    truth.servers.record_state(at, at, 0, leader);
     for (name, format) in formats {
         let read = encode_and_decode(&truth, format);
         let accepted = read.rpcs.iter().filter(|rpc| rpc.kind != RpcKind::Unknown);
