@@ -75,7 +75,7 @@ fn assert_failure_is_reported_elsewhere(end: &ClientEnd) {
 }
 
 #[test]
-fn go_to_does_not_run_its_closure_after_cleanup() {
+fn go_to_runs_its_closure_on_another_thread_after_cleanup() {
     let net = Network::new();
     let end = add_server(&net, "s", ());
     net.cleanup();
@@ -83,7 +83,7 @@ fn go_to_does_not_run_its_closure_after_cleanup() {
 }
 
 #[test]
-fn go_to_does_not_run_its_closure_if_a_tap_drops_the_request() {
+fn go_to_runs_its_closure_on_another_thread_if_a_tap_drops_the_request() {
     let net = Network::new();
     set_latency(&net, Duration::from_millis(1));
     net.tap(|message, _| drop(message));
