@@ -9,8 +9,8 @@ use crossbeam_channel::bounded;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How long the caller waits for `kill`, and again for `Drop`. A quick one returns in this time even
-/// if the simulator pauses its thread.
+/// How long the caller waits for `kill`, and again for `Drop`. A quick one returns in this time
+/// even if the simulator pauses its thread.
 const SHUTDOWN_WAIT: Duration = Duration::from_millis(50);
 
 impl AnyCluster {

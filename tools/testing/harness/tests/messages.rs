@@ -77,7 +77,7 @@ fn assert_located(evidence: &[String], event: &str, location: &str) {
     assert!(evidence.iter().any(is_match), "{evidence:#?}");
 }
 
-/// Returns the functions that `text` lists after `label`, each with its place, in alphabetical order.
+/// Returns the functions that `text` lists after `label`, each with its place, sorted by name.
 fn listed_functions(text: &str, label: &str) -> Vec<String> {
     let Some((_, rest)) = text.split_once(&format!("{label}: ")) else {
         return Vec::new();

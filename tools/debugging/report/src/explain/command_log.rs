@@ -118,7 +118,7 @@ impl<'a> CommandLog<'a> {
         }
     }
 
-    /// Returns the entry that was committed at `index`, after the number of its call.
+    /// Returns the number of the call whose entry was committed at `index`, and that entry.
     pub(crate) fn committed_call(&self, index: u64) -> Option<(usize, LogEntry<'a>)> {
         let numbered = self.entries.iter().enumerate();
         let mut entries = numbered.filter_map(|(number, entry)| Some((number, (*entry)?)));

@@ -21,8 +21,8 @@ use wait_graph::{Node, WaitGraph, wait_reason};
 /// The number of thread groups that the terminal shows for a hang without a diagnosis.
 const MAX_SHOWN_GROUPS: usize = 4;
 
-/// A thread that has waited this long for a lock or in a call counts as stuck. The hunt's stalls and
-/// message delays are shorter.
+/// A thread that has waited this long for a lock or in a call counts as stuck. The hunt's stalls
+/// and message delays are shorter.
 const MIN_STUCK_TIME: Duration = Duration::from_secs(3);
 
 /// The maximum number of thread groups in the dump.

@@ -63,7 +63,7 @@ impl ServerThreads {
     }
 }
 
-/// Suspends each thread of a killed server that began to wait with a timeout after the grace period.
+/// Suspends each thread of a killed server that began a timed wait after the grace period.
 ///
 /// Other waits are left alone, because they may be for a lock that running servers need too.
 pub(super) fn suspend_leaked_threads() {

@@ -27,7 +27,7 @@ impl LeakWarningLimit {
     }
 
     /// Records a test's warnings, and removes a redundant one from them and from the test's output.
-    /// Simulations need this besides [`adjust`](Self::adjust), because they run in parallel.
+    /// Simulations need this as well as [`adjust`](Self::adjust), because they run in parallel.
     pub(super) fn remove_repeat(&self, warnings: &mut Vec<TestWarning>, output: &mut Vec<u8>) {
         let Some(position) = warnings
             .iter()

@@ -43,7 +43,7 @@ pub(super) fn find_reused_request_id(analysis: &ServiceAnalysis<'_, '_>) -> Opti
     Some(diagnosis)
 }
 
-/// Returns the first request of a lost write, after that of another operation with the same ID.
+/// Returns a request whose ID a lost write reused, and the first request of that write.
 fn find_write_with_old_id<'a>(
     analysis: &'a ServiceAnalysis<'_, '_>,
     ids: &RequestIds,

@@ -56,9 +56,8 @@ impl ServiceAnalysis<'_, '_> {
         self.is_complete && self.applied_logs().are_known_identical()
     }
 
-    /// Finds an AppendEntries that `server` accepted by `time`, and that had an entry whose command
-    /// was not recorded, because the request was too long. If `index` is known, it must be that
-    /// entry. Cites that request.
+    /// Cites an AppendEntries that `server` accepted during `period`, and that was too long for all
+    /// of its entries to be recorded. If `index` is known, that entry must be among the unrecorded.
     ///
     /// The server's log may then differ from the one that the other RPCs show.
     pub(super) fn cite_unrecorded_entries(
