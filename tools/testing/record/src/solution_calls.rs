@@ -1,0 +1,53 @@
+//! The test's calls into a solution that have not returned yet. Some tests poll in a tight loop, so
+//! the list is in this crate, which is optimized, and not in the harness.
+
+use crate::clock::elapsed;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+static CALLS: Mutex<PendingCalls> = Mutex::new(PendingCalls {
+    next_id: 0,
+    oldest_first: Vec::new(),
+});
+
+struct PendingCalls {
+    next_id: u64,
+    oldest_first: Vec<PendingCall>,
+}
+
+struct PendingCall {
+    id: u64,
+    function: &'static str,
+    began_at: Duration,
+}
+
+fn with_calls<T>(f: impl FnOnce(&mut PendingCalls) -> T) -> T {
+    sim::unsimulated(|| f(&mut CALLS.lock().unwrap_or_else(PoisonError::into_inner)))
+}
+
+/// Records that the test calls `function`, and returns the ID for [`end_solution_call`].
+pub fn begin_solution_call(function: &'static str) -> u64 {
+    with_calls(|calls| {
+        let id = calls.next_id;
+        calls.next_id += 1;
+        calls.oldest_first.push(PendingCall {
+            id,
+            function,
+            began_at: elapsed(),
+        });
+        id
+    })
+}
+
+/// Records that a call has returned.
+pub fn end_solution_call(id: u64) {
+    with_calls(|calls| calls.oldest_first.retain(|call| call.id != id));
+}
+
+/// Returns the function and the start time of the oldest pending call.
+pub fn oldest_solution_call() -> Option<(&'static str, Duration)> {
+    with_calls(|calls| {
+        let call = calls.oldest_first.first()?;
+        Some((call.function, call.began_at))
+    })
+}
