@@ -10,7 +10,7 @@ use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 /// libtest's exit code if any test failed.
-const FAILURE_EXIT_CODE: u8 = 101;
+pub(super) const FAILURE_EXIT_CODE: u8 = 101;
 
 const ANSI_RED: u8 = 31;
 const ANSI_GREEN: u8 = 32;
