@@ -208,8 +208,8 @@ impl GivenGrades<'_> {
             .is_some_and(|old| old.solution_hash != self.describe_basis(record).solution_hash)
     }
 
-    /// Returns the student's last points if they were not these `unadjusted` points with the
-    /// adjustment of that time, or if that adjustment is unknown.
+    /// Returns the points that the student last got, unless they are known to come from the same
+    /// `unadjusted` points.
     pub fn find_other_unadjusted_points(
         &self,
         record: &StudentRecord,

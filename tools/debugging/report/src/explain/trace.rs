@@ -101,6 +101,12 @@ impl<'a> OperationTrace<'a> {
         attempts.flat_map(|attempt| &attempt.entries)
     }
 
+    /// Whether the call of `start` with this number was made for this operation.
+    pub(crate) fn has_start_call(&self, number: usize) -> bool {
+        let mut requests = self.attempts.iter().map(|attempt| attempt.request);
+        requests.any(|request| request.start_calls.contains(&number))
+    }
+
     /// Returns the ID fields that all of the operation's requests have.
     pub(crate) fn common_id(&self) -> IdFields {
         let mut ids = self.attempts.iter().flat_map(|one| &one.request.id_fields);

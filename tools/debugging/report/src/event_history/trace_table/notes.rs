@@ -56,7 +56,7 @@ pub(super) fn describe_log(
     let mut entries = Vec::from_iter(subject.entries());
     entries.sort_by_key(|entry| entry.call.at);
     let unlisted = entries.split_off(entries.len().min(entry_count.max(1)));
-    let describe = |entry: &&LogEntry<'_>| describe_entry(analysis, entry, &readers);
+    let describe = |entry: &&LogEntry<'_>| describe_entry(analysis, subject, entry, &readers);
     let mut notes = Vec::from_iter(entries.iter().map(describe));
     if !unlisted.is_empty() {
         notes.push(summarize_entries(analysis, &unlisted));
@@ -73,8 +73,11 @@ pub(super) fn describe_log(
         notes.push(describe_apply_loop(analysis, reader));
         let leaders = analysis.leaders_at(analysis.end);
         if !leaders.is_empty() && leaders != [reader.server] {
-            let leaders = format_server_list(&leaders);
-            notes.push(format!("now: the leader is server {leaders}"));
+            let list = format_server_list(&leaders);
+            notes.push(match leaders[..] {
+                [_] => format!("now: the leader is server {list}"),
+                _ => format!("now: servers {list} each act as the leader"),
+            });
         }
     } else if let Some(reader) = get_answerer.or(answerer)
         && trace.write_with(WriteFault::Repeated).is_none()
@@ -93,6 +96,7 @@ pub(super) fn describe_log(
 /// `readers`.
 fn describe_entry(
     analysis: &ServiceAnalysis<'_, '_>,
+    subject: &OperationTrace<'_>,
     entry: &LogEntry<'_>,
     readers: &[Reader],
 ) -> String {
@@ -110,6 +114,10 @@ fn describe_entry(
             format!("{label}: committed{deliveries}")
         }
         (Fate::Replaced, None) => format!("{label}: never committed; a newer leader's log won"),
+        (Fate::Replaced, Some((number, _))) if subject.has_start_call(number) => {
+            let server = entry.call.server;
+            format!("{label} on server {server}: replaced by the entry of another attempt")
+        }
         (Fate::Replaced, Some((number, other))) => {
             let own_reader = readers.iter().find(|r| r.server == entry.call.server);
             let deliveries =
