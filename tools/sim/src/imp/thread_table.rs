@@ -68,6 +68,8 @@ pub(crate) struct ThreadEntry {
     pub(crate) yields: u32,
     /// The number of preemptions at atomic operations since the thread last blocked.
     pub(crate) atomic_preemptions: u32,
+    /// The ID of the thread that waits for this one to exit. POSIX allows only one.
+    joiner: Option<usize>,
     /// Whether deadlock detection ignores the thread (see `crate::mark_daemon`).
     pub(crate) is_daemon: bool,
     /// The thread's own kernel thread, if it has one. It is joined after the thread exits.
@@ -159,6 +161,7 @@ impl ThreadTable {
             timed_out_before_pause: None,
             yields: 0,
             atomic_preemptions: 0,
+            joiner: None,
             is_daemon: false,
             kernel_thread: None,
             stack: None,
@@ -211,6 +214,9 @@ impl ThreadTable {
     pub(crate) fn block(&mut self, id: usize, state: ThreadState, now: u64, deadline: Option<u64>) {
         self.park(id, state, deadline);
         self.entries[id].blocked_since = now;
+        if let ThreadState::Joining(target) = state {
+            self.entries[target].joiner = Some(id);
+        }
         // The first two conditions are cheap, and rarely both hold.
         let thread = self.get(id).thread;
         if let ThreadState::WaitingOnFutex(futex) = state
@@ -398,14 +404,12 @@ impl ThreadTable {
         Some(self.get(id).thread)
     }
 
-    /// Marks a thread as exited, and wakes the threads that are joining it.
+    /// Marks a thread as exited, and wakes the thread that is joining it.
     pub(crate) fn mark_exited(&mut self, id: usize) {
         self.entries[id].state = ThreadState::Exited;
         self.live_count -= 1;
-        for other in 0..self.entries.len() {
-            if self.entries[other].state == ThreadState::Joining(id) {
-                self.unpark(other, false);
-            }
+        if let Some(joiner) = self.entries[id].joiner {
+            self.unpark(joiner, false);
         }
     }
 
