@@ -1,6 +1,6 @@
 //! The list of all checks, and the patterns that select from it.
 
-use crate::case::{self, RENAMED_FEATURES, Script, Solution, Step};
+use crate::case::{self, Base, RENAMED_FEATURES, Script, Solution, Step};
 use crate::checks::{self, FUNCTION_CHECKS};
 use crate::context::{Context, Repository};
 use anyhow::{Context as _, Result, bail, ensure};
@@ -52,6 +52,18 @@ impl Check<'_> {
         }
     }
 
+    fn feature_and_base(&self) -> (String, Option<String>) {
+        let feature = self.name.split('/').next().unwrap_or_default();
+        let base = match self.definition {
+            Definition::Solution(Solution {
+                base: Base::Solution(name),
+                ..
+            }) => Some(name.clone()),
+            _ => None,
+        };
+        (feature.to_string(), base)
+    }
+
     /// Returns today's name and any earlier ones.
     fn all_names(&self) -> Vec<String> {
         let mut names = vec![self.name.clone()];
@@ -70,7 +82,8 @@ impl Check<'_> {
 }
 
 pub struct Catalog<'a> {
-    /// Sorted by name.
+    /// Sorted by feature, base and name. Solutions with the same base are adjacent, so that cargo
+    /// compiles only their differences, such as the switches that they set.
     pub checks: Vec<Check<'a>>,
 }
 
@@ -108,6 +121,7 @@ impl<'a> Catalog<'a> {
         if let Some(pair) = checks.windows(2).find(|pair| pair[0].name == pair[1].name) {
             bail!("two checks are named {}. Rename one of them.", pair[0].name);
         }
+        checks.sort_by_key(Check::feature_and_base);
         Ok(Catalog { checks })
     }
 
