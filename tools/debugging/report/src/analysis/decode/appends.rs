@@ -351,6 +351,8 @@ fn offset_from_consecutive_requests(
             && let Some(ends) = ends_by_follower.get_mut(&follower)
         {
             match (ends.contains(&number), ends.contains(&(number + 1))) {
+                // A snapshot may have given the follower one more entry.
+                (true, false) if follows_other_request(appends, call.rpc, rpcs) => {}
                 (true, false) => offsets.push(Some(0)),
                 (false, true) => offsets.push(Some(1)),
                 _ => {}
@@ -359,6 +361,17 @@ fn offset_from_consecutive_requests(
         }
     }
     unanimous_value(offsets)
+}
+
+/// Returns whether the sender of `rpcs[position]` has sent the same follower a request of another
+/// type since its first one of this type.
+fn follows_other_request(appends: &RequestType, position: usize, rpcs: &[RaftRpc]) -> bool {
+    let link = |position: usize| (rpcs[position].from, rpcs[position].to);
+    let is_append = |position: &usize| appends.calls.iter().any(|call| call.rpc == *position);
+    (0..position)
+        .filter(|earlier| link(*earlier) == link(position))
+        .skip_while(|earlier| !is_append(earlier))
+        .any(|earlier| !is_append(&earlier))
 }
 
 /// Returns the fields that could be `prevLogTerm`. Such a field is either 0, or the term with which

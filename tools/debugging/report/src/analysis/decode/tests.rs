@@ -276,6 +276,17 @@ fn optional_pair_is_read_in_a_run_with_only_one_entry() {
     }
 }
 
+#[test]
+fn a_snapshot_between_two_requests_does_not_shift_the_indexes() {
+    let truth = recording_from_script(
+        "5 0>1 append 2 0/0 [1:a,1:b] yes; 8 0>1 snapshot 2 3/2 yes; 10 0>1 append 2 3/2 [2:d] yes",
+    );
+    for (name, format) in FORMATS {
+        let index = encode_and_decode(&truth, format).rpcs[2].index;
+        assert!(matches!(index, None | Some(3)), "{name}: {index:?}");
+    }
+}
+
 /// Encodes and decodes a run in which server 0 sends a single request with the given fields.
 macro_rules! decode_single_request {
     ($method:literal, $($name:ident: $type:ty = $value:expr,)*) => {{
