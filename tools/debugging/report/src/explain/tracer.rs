@@ -126,10 +126,20 @@ impl<'a> ServiceAnalysis<'_, 'a> {
         let end = next.map_or(time, |apply| apply.event.at);
         let logs = self.applied_logs();
         let restored = logs.snapshots_restored_by(server, begin, end).last();
-        let is_recent = |restored: &&ServiceEvent| {
-            find_snapshot_source(self, restored).is_none_or(|taken| taken.at >= entry.call.at)
+        let may_include_entry = |restored: &&ServiceEvent| {
+            let Some(taken) = find_snapshot_source(self, restored) else {
+                return true;
+            };
+            // Unless a later entry followed the snapshot, Raft may still be about to deliver this one.
+            let is_too_early = next.is_none()
+                && taken.at < restored.at
+                && matches!(
+                    self.delivery(entry, taken.server, taken.at),
+                    Delivery::NotYet
+                );
+            taken.at >= entry.call.at && !is_too_early
         };
-        if let Some(restored) = restored.filter(is_recent) {
+        if let Some(restored) = restored.filter(may_include_entry) {
             return Delivery::Snapshot(restored);
         }
         let events = &self.servers.service_events;
