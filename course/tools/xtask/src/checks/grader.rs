@@ -22,6 +22,7 @@ pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
         .arg(context.root.join("target/gallery"))
         .arg("--gradescope")
         .arg(&results_path)
+        .arg(format!("--first-seed={}", context.settings.first_seed))
         .args(options);
     if let Some(time) = &context.settings.grading_time {
         command = command.args(["--time", time]);

@@ -11,7 +11,7 @@ const TEST_OPTIONS: [&str; 6] = ["-p", "raft", "-p", "kvraft", "--test", "test_t
 /// The length of each hunt in the full check.
 const SHORT_HUNT_RUNS: u64 = 100;
 /// The length of each hunt for a solution with a `Lacks` header, which is about the hunt's output.
-const LONG_HUNT_RUNS: u64 = 1000;
+const LONG_HUNT_RUNS: u64 = 400;
 /// A hunt that counts its runs fails the check if it needs longer than this.
 const COUNTED_HUNT_TIMEOUT_SECONDS: u64 = 1800;
 

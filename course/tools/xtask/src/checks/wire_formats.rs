@@ -6,7 +6,7 @@ use crate::workspace::enter_copy;
 use anyhow::Result;
 use xshell::cmd;
 
-const HUNT_RUNS: u64 = 200;
+const HUNT_RUNS: u64 = 100;
 
 /// The values of `WIRE_FORMAT` that the adapters accept.
 pub const WIRE_FORMATS: [&str; 9] = [

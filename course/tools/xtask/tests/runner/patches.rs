@@ -31,7 +31,7 @@ fn repository_with_tests() -> Repository {
     let repository = Repository::new();
     repository.write("replay", "cargo test test_catches");
     repository.write_script("tools/hunt/build", "echo \"$PWD/bin/hunt\"");
-    repository.write_script("bin/hunt", "echo 'hunt: 1000 runs in 1 s, some unreadable'");
+    repository.write_script("bin/hunt", "echo 'hunt: 400 runs in 1 s, some unreadable'");
     repository.write_script("bin/cargo", TESTS);
     repository
 }
@@ -104,8 +104,8 @@ fn a_correct_solution_must_pass_the_tests_that_it_does_not_skip() {
     check("Skip: 3b").assert_passes();
     check("Skip: 2c").assert_fails("not all tests passed");
     check("Skip: 3b\nLacks: unreadable").assert_fails("not to contain: unreadable");
-    repository.write_script("bin/hunt", "echo 'hunt: 999 runs in 1800 s'");
-    check("Skip: 3b\nLacks: unreadable").assert_fails("hunt: 1000 runs");
+    repository.write_script("bin/hunt", "echo 'hunt: 399 runs in 1800 s'");
+    check("Skip: 3b\nLacks: unreadable").assert_fails("hunt: 400 runs");
     repository.write_script("bin/cargo", "true");
     check("Skip: 3b").assert_fails("no test ran");
 }
