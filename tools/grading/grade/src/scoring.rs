@@ -233,12 +233,12 @@ mod tests {
         assert!(!progress.needs_run(&SECOND_RUN));
 
         progress.record_run(&FIRST_RUN, failed_run());
-        assert!(!progress.has_passed());
+        assert!(!progress.outcome().has_passed);
         assert!(progress.needs_run(&SECOND_RUN));
         assert_eq!(reason_text(&progress), "it hung");
 
         progress.record_run(&SECOND_RUN, pass_with_note("odd\nmore"));
-        assert!(progress.has_passed());
+        assert!(progress.outcome().has_passed);
         assert!(!progress.needs_run(&THIRD_RUN));
         assert_eq!(reason_text(&progress), "odd");
     }
@@ -248,7 +248,7 @@ mod tests {
         let mut progress = new_test_progress(2, 0);
         assert!(progress.needs_run(&SECOND_RUN));
         progress.record_run(&FIRST_RUN, failed_run());
-        assert!(!progress.has_passed());
+        assert!(!progress.outcome().has_passed);
         assert!(!progress.needs_run(&SECOND_RUN));
     }
 
@@ -261,7 +261,7 @@ mod tests {
 
         progress.record_run(&SECOND_RUN, pass_with_note(""));
         assert!(progress.needs_run(&CONFIRMING_RUN));
-        assert!(progress.has_passed());
+        assert!(progress.outcome().has_passed);
         assert_eq!(
             reason_text(&progress),
             "time ran out after 0 of 2 simulated seeds"
@@ -269,11 +269,11 @@ mod tests {
 
         let mut confirmed = progress.clone();
         confirmed.record_run(&CONFIRMING_RUN, pass_with_note("odd"));
-        assert!(confirmed.has_passed());
+        assert!(confirmed.outcome().has_passed);
 
         let failure = "simulated with seed 7: it panicked";
         progress.record_run(&CONFIRMING_RUN, Err(failure.into()));
-        assert!(!progress.has_passed());
+        assert!(!progress.outcome().has_passed);
         assert_eq!(reason_text(&progress), failure);
     }
 
