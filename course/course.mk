@@ -101,7 +101,7 @@ right:
 SOAK_CHECKS = tests/switches hunt/ten-minutes class/evenings grader-faults/every-pair 'platforms/arm-*'
 
 full-check:
-	course/check --full --resume '*' --except $(SOAK_CHECKS)
+	.ci/full-check $(SOAK_CHECKS)
 
 soak:
 	FIRST_SEED=$(or $(LAB_SEED),$(shell date +%s)) HUNT=10 course/check $(SOAK_CHECKS) 'right/*' wire-formats
