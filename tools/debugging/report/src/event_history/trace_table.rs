@@ -213,7 +213,7 @@ fn select_main_attempt<'t, 'a>(
     subject
         .final_attempt()
         .or(subject.waiting_attempt(analysis))
-        .or_else(|| attempts.rfind(|attempt| attempts::name_role(analysis, attempt) == "leader"))
+        .or_else(|| attempts.rfind(|attempt| attempts::is_on_leader(analysis, attempt)))
         .or(subject.attempts.last())
 }
 

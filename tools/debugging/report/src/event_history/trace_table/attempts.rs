@@ -2,7 +2,6 @@
 
 use super::{Row, TEXT_END_CHARS, name_operation, threads};
 use crate::analysis::facts::Role;
-use crate::analysis::roles::RoleChange;
 use crate::analysis::text::format_seconds;
 use crate::event_history::event::{Anchor, Event};
 use crate::event_history::wording::{rpc_id, shorten, without_struct_name};
@@ -127,7 +126,7 @@ fn group_attempts<'t, 'a>(
     for (attempt, outcome) in attempts.iter().zip(outcomes) {
         let likeness = Likeness {
             request: singles.get(&attempt.request.number).copied(),
-            is_on_leader: name_role(analysis, attempt) == "leader",
+            is_on_leader: is_on_leader(analysis, attempt),
             start: attempt.start,
             is_success: attempt.request.is_success,
             outcome: match &outcome {
@@ -229,9 +228,11 @@ fn describe_group(
         ..Event::new(request.arrived.unwrap_or(request.sent), anchor, text)
     };
     let servers = BTreeSet::from_iter(requests().filter_map(|request| request.server));
-    let role = name_role(analysis, first);
-    let mut roles = group.iter().map(|(other, _)| name_role(analysis, other));
-    let has_one_role = roles.all(|other| other == role);
+    let roles = group.iter().map(|(other, _)| find_role(analysis, other));
+    let role = match request.arrived {
+        Some(_) => name_role(roles.reduce(merge_roles).flatten()),
+        None => "",
+    };
     let start = match (first.start, event.index) {
         _ if request.arrived.is_none() => String::new(),
         (StartUse::Called, Some(index)) if group.len() == 1 => format!("index {index}"),
@@ -247,7 +248,7 @@ fn describe_group(
             count if count == analysis.servers.count => "all".to_string(),
             _ => Vec::from_iter(servers.iter().map(usize::to_string)).join(","),
         },
-        role: if has_one_role { role } else { "not leader" },
+        role,
         start,
     }
 }
@@ -275,7 +276,7 @@ fn describe_role_change(analysis: &ServiceAnalysis<'_, '_>, attempt: &Attempt<'_
     let server = request.server?;
     let arrived = request.arrived?;
     let incarnation = |time| analysis.incarnations.running_at(server, time);
-    let was_leader = name_role(analysis, attempt) == "leader";
+    let was_leader = is_on_leader(analysis, attempt);
     let mut changes =
         analysis.role_changes_of(server, arrived, request.answered.unwrap_or(analysis.end));
     let change = changes
@@ -292,22 +293,35 @@ fn describe_role_change(analysis: &ServiceAnalysis<'_, '_>, attempt: &Attempt<'_
             ..Event::on_server(change.at, server, description)
         },
         place: server.to_string(),
-        role: name_known_role(Some(*change)),
+        role: name_role(Some(change.role)),
         start: String::new(),
     })
 }
 
-/// Names the role of the attempt's server, or returns "" if the request did not arrive.
-pub(super) fn name_role(analysis: &ServiceAnalysis<'_, '_>, attempt: &Attempt<'_>) -> &'static str {
-    match (attempt.request.server, attempt.request.arrived) {
-        _ if attempt.entries.iter().any(|entry| entry.index.is_some()) => "leader",
-        (Some(server), Some(arrived)) => name_known_role(analysis.role_at(server, arrived)),
-        _ => "",
+pub(super) fn is_on_leader(analysis: &ServiceAnalysis<'_, '_>, attempt: &Attempt<'_>) -> bool {
+    find_role(analysis, attempt) == Some(Role::Leader)
+}
+
+/// Returns the role of the attempt's server when the request arrived, if that is known.
+fn find_role(analysis: &ServiceAnalysis<'_, '_>, attempt: &Attempt<'_>) -> Option<Role> {
+    if attempt.entries.iter().any(|entry| entry.index.is_some()) {
+        return Some(Role::Leader);
+    }
+    let change = analysis.role_at(attempt.request.server?, attempt.request.arrived?)?;
+    Some(change.role)
+}
+
+/// Returns what is known of both roles. A leader never shares a row with a server in another role.
+fn merge_roles(first: Option<Role>, second: Option<Role>) -> Option<Role> {
+    if first? == second? {
+        first
+    } else {
+        Some(Role::NonLeader)
     }
 }
 
-fn name_known_role(change: Option<RoleChange>) -> &'static str {
-    match change.map(|change| change.role) {
+fn name_role(role: Option<Role>) -> &'static str {
+    match role {
         Some(Role::Leader) => "leader",
         Some(Role::Candidate) => "candidate",
         Some(Role::Follower) => "follower",
