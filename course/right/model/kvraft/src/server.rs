@@ -226,7 +226,7 @@ impl State {
 impl labrpc::Receiver for KVServer {
     fn service(self: Arc<KVServer>) -> Service {
         Service::new("KVServer")
-            .method("Get", &self, KVServer::get)
-            .method("PutAppend", &self, KVServer::put_append)
+            .handler("Get", &self, KVServer::get)
+            .handler("PutAppend", &self, KVServer::put_append)
     }
 }
