@@ -9,12 +9,16 @@ lanes_folder=$PWD/target/ci
 failures_file=$lanes_folder/failures
 lane_pids=()
 
+# .ci/run installs mdBook here.
+mdbook_prefix=${XDG_CACHE_HOME:-$HOME/.cache}/raft-lab-mdbook
+PATH=$PATH:$mdbook_prefix/bin
+
 # Empties the folder for the lanes' files, and makes sure that no lane outlives this script.
 prepare_lanes() {
-  # Cargo must create `target`, because only then does it mark the folder with CACHEDIR.TAG.
-  cargo build --quiet --package lab
   rm -rf "$lanes_folder"
   mkdir -p "$lanes_folder"
+  # The lanes copy this marker of a build folder. Cargo writes it only if it creates the folder.
+  echo "Signature: 8a477f597d28d172789f06886806bc55" >target/CACHEDIR.TAG
   trap stop_lanes EXIT
 }
 
@@ -65,7 +69,10 @@ run_lane() {
 # copy_workspace FOLDER: copies the repository with everything that cargo has built in it.
 copy_workspace() {
   mkdir "$1"
-  { git ls-files -z && printf '%s\0' .git target/debug target/CACHEDIR.TAG; } |
+  {
+    git ls-files -z --cached --others --exclude-standard
+    printf '%s\0' .git target/debug target/CACHEDIR.TAG
+  } |
     tar --create --format=posix --exclude=target/debug/incremental --null --files-from=- |
     tar --extract --directory="$1"
 }

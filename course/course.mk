@@ -104,7 +104,7 @@ full-check:
 	.ci/full-check $(SOAK_CHECKS)
 
 soak:
-	FIRST_SEED=$(or $(LAB_SEED),$(shell date +%s)) HUNT=10 course/check $(SOAK_CHECKS) 'right/*' wire-formats
+	FIRST_SEED=$(or $(LAB_SEED),$(shell date +%s)) HUNT=10 course/check $(SOAK_CHECKS) 'right/*' wire-formats grader
 
 bench-porcupine:
 	@$(CARGO) run --quiet --release --package bench -- porcupine "$(PORCUPINE)"

@@ -8,8 +8,8 @@ const CHECK_HELP: &str = "\
 Variables:
   SEEDS=N             Simulate N seeds of each test (mutants, right, grader, autolab), or measure
                       with seed N (cost)
-  FIRST_SEED=N        Start simulations and hunts at seed N (mutants, right, grader, and the checks
-                      of the soak; default: 1)
+  FIRST_SEED=N        Start simulations and hunts at seed N (mutants, right, grader,
+                      tests/switches, class/evenings; default: 1)
   SECONDS_PER_HUNT=N  Give up the hunt for a mutant after N seconds (default: 60)
   HUNT=N              Hunt a correct solution for N seconds (right, wire-formats, autolab/e2e)
   TIME=simulated      Grade only in simulated time (grader, autolab). A few checks of the grader

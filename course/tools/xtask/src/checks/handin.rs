@@ -108,6 +108,7 @@ fn assert_archive_format(context: &Context<'_>, archive: &str, paths: &[String])
         "{archive} is not a ustar archive"
     );
 
+    context.require("command -v bsdtar")?;
     let mut expected_names: Vec<&str> = paths.iter().map(|path| file_name(path)).collect();
     expected_names.sort();
     for (program, applet) in [("tar", None), ("bsdtar", None), ("busybox", Some("tar"))] {
