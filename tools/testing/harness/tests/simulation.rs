@@ -16,12 +16,14 @@ use support::{
     EnvVars, RunOutput, SampleBinaryCopy, capture_output, sample_command, sorted_file_names,
 };
 
-/// Simulates one sample test with these environment variables.
+/// Simulates one sample test with these environment variables. The seed is 1 unless they set it.
 fn simulate(test: &str, env: &EnvVars<'_>) -> RunOutput {
-    simulate_with_command(sample_command(&[]), test, env)
+    let mut command = sample_command(&[]);
+    command.env("LAB_SEED", "1");
+    simulate_with_command(command, test, env)
 }
 
-/// Like [`simulate`], with a custom command that starts the sample binary.
+/// Like [`simulate`], with a custom command that starts the sample binary and sets the seed.
 fn simulate_with_command(mut command: Command, test: &str, env: &EnvVars<'_>) -> RunOutput {
     capture_output(
         command
@@ -119,15 +121,31 @@ fn simulate_with_limit(limit: &str, test: &str, env: &EnvVars<'_>) -> RunOutput 
     let mut command = support::isolated_command("bash");
     let script = format!("ulimit {limit}; exec \"$0\" \"$@\"");
     command.args(["-c", &script, support::SAMPLE_BINARY]);
+    command.env("LAB_SEED", "1");
     simulate_with_command(command, test, env)
+}
+
+/// Starts threads until they reach `limit`, and checks that the failure names the cause.
+///
+/// The simulator maps a thread's stack, and then std maps a small one for signal handlers. Which of
+/// the two reaches the limit depends on the seed and on the size of the binary.
+#[track_caller]
+fn assert_runs_out_of_stacks(limit: &str, env: &EnvVars<'_>) {
+    let causes = [
+        "there is no memory for the stack of another thread, of 2048 KiB",
+        "failed to allocate an alternative stack",
+    ];
+    let output = simulate_with_limit(limit, "starts_threads_without_end", env);
+    output.assert_failed_with(&[]);
+    let text = &output.text;
+    assert!(causes.iter().any(|cause| text.contains(cause)), "{text}");
 }
 
 #[test]
 fn a_limit_on_data_counts_only_the_top_of_each_stack() {
     let limit = "-d 500000";
     simulate_with_limit(limit, "starts_a_thousand_threads", &[]).assert_passed_with(&[]);
-    simulate_with_limit(limit, "starts_threads_without_end", &[])
-        .assert_failed_with(&["there is no memory for the stack"]);
+    assert_runs_out_of_stacks(limit, &[]);
     simulate_with_limit(limit, "overflows_its_stack", &[])
         .assert_failed_with(&["overflowed its stack"]);
 }
@@ -135,10 +153,7 @@ fn a_limit_on_data_counts_only_the_top_of_each_stack() {
 #[test]
 fn running_out_of_memory_for_stacks_fails_the_test() {
     for switch in ["", "kernel"] {
-        let env = [("LAB_SIM_SWITCH", switch)];
-        simulate_with_limit("-v 1500000", "starts_threads_without_end", &env).assert_failed_with(
-            &["there is no memory for the stack of another thread, of 2048 KiB"],
-        );
+        assert_runs_out_of_stacks("-v 1500000", &[("LAB_SIM_SWITCH", switch)]);
     }
 }
 
