@@ -36,7 +36,7 @@ const SNAPSHOT_SAMPLES: [&str; 6] = [
 fn simulate(binary: &SampleBinaryCopy, test: &str) -> RunOutput {
     let mut command = binary.command();
     command.args(["--exact", test]);
-    command.env("LAB_SIM", "1").env("LAB_SEED", "1");
+    command.env("LAB_SIM", "1");
     command.env("LAB_SEED", SEED.to_string());
     command.env("LAB_STRICT", "1");
     let output = capture_output(&mut command);
@@ -198,7 +198,7 @@ fn panic_lists_the_code_that_led_to_it_and_no_other() {
     for seed in 1..=5 {
         let mut command = binary.command();
         command.args(["--exact", "panics_after_a_wakeup"]);
-        command.env("LAB_SIM", "1").env("LAB_SEED", "1");
+        command.env("LAB_SIM", "1");
         command.env("LAB_SEED", seed.to_string());
         let text = capture_output(&mut command).text;
         let listed = listed_functions(&text, "code that ran just before");

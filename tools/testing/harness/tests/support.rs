@@ -47,8 +47,11 @@ pub fn run_case_file(contents: &str) {
     std::thread::scope(|scope| {
         for _ in 0..PARALLEL_CASES {
             scope.spawn(|| {
+                // Cases with the same test and seed write files with the same names, so each
+                // thread needs its own folder.
+                let binary = SampleBinaryCopy::create();
                 while let Some(line) = next_line() {
-                    OutputCase::parse(line).check();
+                    OutputCase::parse(line).check(&binary);
                 }
             });
         }
@@ -101,7 +104,7 @@ impl<'a> OutputCase<'a> {
         self.args.len() == 1
     }
 
-    fn check(&self) {
+    fn check(&self, binary: &SampleBinaryCopy) {
         let modes: &[&EnvVars<'_>] = match self.mode_suffix {
             "*" if harness::CAN_SIMULATE => &[REAL_TIME_ENV, SIMULATED_ENV, KERNEL_THREADS_ENV],
             "+" => &[SIMULATED_ENV, KERNEL_THREADS_ENV],
@@ -109,7 +112,7 @@ impl<'a> OutputCase<'a> {
         };
         let mut failure_messages = Vec::new();
         for mode_env in modes {
-            let mut command = sample_command(&[]);
+            let mut command = binary.command();
             if self.runs_single_test() {
                 command.arg("--exact");
             }
