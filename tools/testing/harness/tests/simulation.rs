@@ -23,7 +23,7 @@ fn simulate(test: &str, env: &EnvVars<'_>) -> RunOutput {
     simulate_with_command(command, test, env)
 }
 
-/// Like [`simulate`], with a custom command that starts the sample binary and sets the seed.
+/// Like [`simulate`], with a custom command that starts the sample binary, and no default seed.
 fn simulate_with_command(mut command: Command, test: &str, env: &EnvVars<'_>) -> RunOutput {
     capture_output(
         command
