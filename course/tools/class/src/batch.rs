@@ -29,11 +29,11 @@ use crate::model::lateness::LatePolicy;
 use crate::model::stable_hash::derive_first_seed;
 use crate::model::submission::LazyContents;
 use crate::results::autolab_import::AutolabImport;
-use crate::results::console::{Console, format_changes};
+use crate::results::console::Console;
 use crate::results::folder::{
     LEDGER_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, RUBRIC_FILE, ResultsFolder, WORKBOOK_FILE,
 };
-use crate::results::grade_history::GradeHistory;
+use crate::results::grade_history;
 use crate::results::kept_uploads;
 use crate::results::legacy_folder::LegacyLedger;
 use crate::results::output::OutputWriter;
@@ -536,14 +536,12 @@ fn print_final_report(
         }
         lines.extend(output.write_moodle_feedback()?);
         lines.extend(output.describe_outdated_results());
-        if let Some(history) = GradeHistory::read(results) {
-            lines.extend(format_changes("grades", history.changes(&grades)));
-        }
+        lines.extend(grade_history::describe_changes(results, &grades));
     }
     console.print_lines(&lines)?;
     // If the changes could not be printed, the next run lists them again.
     if arguments.share.is_none() {
-        GradeHistory::save(results, &grades)?;
+        grade_history::save(results, &grades)?;
     }
     let edits = output.results.list_discarded_edits();
     console.print(&view::format_notices(output.ledger, edits))?;

@@ -71,8 +71,9 @@ impl Configuration {
             check_same_lab_part(results, arguments, &options)?;
         }
         if let Some(previous) = &previous {
-            let changes = settings.changes_since(previous);
-            console.print_lines(&format_changes("settings", changes))?;
+            let old = previous.values_by_option();
+            let new = settings.values_by_option();
+            console.print_lines(&format_changes("settings", "not set", &old, &new))?;
             if let Some(deadline) = previous.late_policy().ok().and_then(|old| old.deadline) {
                 let seconds = deadline.timestamp().as_second();
                 journal.earlier_deadlines.insert(seconds);

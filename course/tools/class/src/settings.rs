@@ -10,7 +10,7 @@ use grade::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use jiff::SignedDuration;
 use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{self, PathBuf};
 
 /// The command-line options that the results folder remembers, so that later runs need not repeat
@@ -140,23 +140,8 @@ impl Settings {
         options.join(" ")
     }
 
-    /// Returns one line for each setting that differs from `previous`.
-    pub fn changes_since(&self, previous: &Settings) -> Vec<String> {
-        let old = previous.values_by_option();
-        let new = self.values_by_option();
-        let options: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
-        let mut lines = Vec::new();
-        for option in options {
-            let [old, new] = [&old, &new].map(|all| all.get(option).map_or("not set", |v| v));
-            if old != new {
-                lines.push(format!("{option}: {old} -> {new}"));
-            }
-        }
-        lines
-    }
-
     /// Returns the value of each option that is set, both before and after `--`.
-    fn values_by_option(&self) -> BTreeMap<String, String> {
+    pub fn values_by_option(&self) -> BTreeMap<String, String> {
         let mut values = BTreeMap::new();
         for (option, value) in self.option_values() {
             values.extend(value.map(|value| (option.to_string(), value)));

@@ -3,8 +3,8 @@
 
 use crate::ledger::view::to_terminal_lines;
 use anyhow::{Context, Result};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
-use std::iter;
 
 /// The standard output, or a buffer in tests.
 pub struct Console<'a>(pub &'a mut (dyn Write + Send));
@@ -29,13 +29,26 @@ impl Console<'_> {
     }
 }
 
-/// Returns the lines that report what changed since the last run: a heading, followed by the
-/// indented `changes`. `subject` is "settings" or "grades".
-pub fn format_changes(subject: &str, changes: Vec<String>) -> Vec<String> {
-    if changes.is_empty() {
+/// Returns the lines that report what changed since the last run: a heading, followed by each value
+/// that differs. `subject` is "settings" or "grades", and `absent` stands for a missing value.
+pub fn format_changes<T: ToString>(
+    subject: &str,
+    absent: &str,
+    previous: &BTreeMap<String, T>,
+    current: &BTreeMap<String, T>,
+) -> Vec<String> {
+    let names: BTreeSet<&String> = previous.keys().chain(current.keys()).collect();
+    let mut lines = Vec::new();
+    for name in names {
+        let old = previous.get(name).map_or(absent.into(), T::to_string);
+        let new = current.get(name).map_or(absent.into(), T::to_string);
+        if old != new {
+            lines.push(format!("  {name}: {old} -> {new}"));
+        }
+    }
+    if lines.is_empty() {
         return vec![format!("No {subject} changed since the last run.")];
     }
-    let heading = format!("These {subject} changed since the last run:");
-    let indented = changes.into_iter().map(|line| format!("  {line}"));
-    iter::once(heading).chain(indented).collect()
+    lines.insert(0, format!("These {subject} changed since the last run:"));
+    lines
 }

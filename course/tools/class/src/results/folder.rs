@@ -4,7 +4,7 @@ use crate::grading::given_grades::{GivenGrade, GivenGrades};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::journal::{JOURNAL_FILE, Journal};
 use crate::results::edits;
-use crate::results::grade_history::{GradeHistory, HISTORY_FILE};
+use crate::results::grade_history::{self, HISTORY_FILE};
 use crate::settings::Settings;
 use crate::tables::reader::{Row, cell, parse_number, parse_table};
 use crate::tables::writer::unescape_formula;
@@ -138,15 +138,14 @@ impl ResultsFolder {
         if let Some(given) = self.read_json(GIVEN_GRADES_FILE, "Restore it, or delete it")? {
             return Ok(given);
         }
-        let scaled = GradeHistory::read(&self.path);
+        let scaled = grade_history::read(&self.path).unwrap_or_default();
         let mut given = BTreeMap::new();
         for row in self.read_rows(SCORES_FILE) {
             let student = unescape_formula(cell(&row, 0)).to_string();
             let Some(points) = parse_number(cell(&row, 1)) else {
                 continue;
             };
-            let scaled_grade = scaled.as_ref().and_then(|one| one.grades.get(&student));
-            let grade = GivenGrade::unreviewed(points, scaled_grade.copied());
+            let grade = GivenGrade::unreviewed(points, scaled.get(&student).copied());
             given.insert(student, grade);
         }
         Ok(given)

@@ -1,7 +1,7 @@
 //! Reads the questions in a run's output, and tries their answers as an instructor would.
 
 use super::TestClass;
-use crate::results::grade_history::GradeHistory;
+use crate::results::grade_history;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -107,7 +107,7 @@ impl TestClass {
                     next.iter().all(|one| one.heading != question.heading),
                     "{answer:?}"
                 );
-                let grades = GradeHistory::read(&results).unwrap().grades;
+                let grades = grade_history::read(&results).unwrap();
                 let (_, effects) = answer.sentence.rsplit_once(", then ").unwrap();
                 for (name, grade) in effects
                     .split("; ")
