@@ -6,3 +6,8 @@ pub mod lateness;
 pub mod lms;
 pub mod stable_hash;
 pub mod submission;
+
+/// Returns the indexes of the `items` that satisfy `is_match`.
+pub fn indexes_where<T>(items: &[T], is_match: impl Fn(&T) -> bool) -> Vec<usize> {
+    (0..items.len()).filter(|&i| is_match(&items[i])).collect()
+}

@@ -3,11 +3,11 @@
 //! Its columns are `Submission Time`, `Email`, `Total`, one for each problem, `First name`,
 //! `Last name`, `Section` and `Lecture`. The time is that of the student's latest submission.
 
-use crate::import::autolab_table::{find_column, find_time_and_total_columns};
+use crate::import::autolab_table::find_time_and_total_columns;
 use crate::import::roster::Roster;
 use crate::model::identifier::{Kind, normalize_id, normalize_name};
 use crate::model::lateness::parse_time_with_offset;
-use crate::model::lms;
+use crate::model::lms::{self, find_column};
 use crate::model::submission::Submission;
 use crate::tables::reader::{cell, parse_number};
 use jiff::{Timestamp, ZonedDateTime};
@@ -101,8 +101,7 @@ impl<'a> AutolabGradeExport<'a> {
     }
 
     fn cell(&self, student: usize, column: usize) -> &'a str {
-        let row = self.roster.students[student].row;
-        cell(&self.roster.table.rows[row], column)
+        cell(self.roster.row(student), column)
     }
 }
 

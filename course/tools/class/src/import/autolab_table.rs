@@ -1,6 +1,6 @@
 //! Recognizes a table as Autolab's grade export, and decodes its cells.
 
-use crate::model::identifier::normalize_name;
+use crate::model::lms::find_column;
 use crate::tables::reader::Row;
 
 /// The HTML entities in the export, and their replacements. Autolab renders the export with a Rails
@@ -32,9 +32,4 @@ pub fn find_time_and_total_columns(header: &[String]) -> Option<(usize, usize)> 
     find_column(header, "email")?;
     let time = find_column(header, "submissiontime")?;
     Some((time, find_column(header, "total")?))
-}
-
-/// Returns the column whose normalized header is `name`.
-pub fn find_column(header: &[String], name: &str) -> Option<usize> {
-    header.iter().position(|cell| normalize_name(cell) == name)
 }

@@ -2,7 +2,7 @@
 
 use crate::import::moodle;
 use crate::model::identifier::{Kind, is_email, normalize_name};
-use crate::model::lms::{RosterColumn, column_with_header};
+use crate::model::lms::{RosterColumn, column_with_header, find_column};
 use crate::tables::reader::{Row, cell};
 use std::collections::HashSet;
 
@@ -74,7 +74,7 @@ impl RosterLayout {
             header_row,
             columns,
             moodle_max_grade_column,
-            moodle_time_column: moodle::find_time_column(header),
+            moodle_time_column: find_column(header, "lastmodifiedsubmission"),
         }
     }
 

@@ -4,12 +4,12 @@
 //! file therefore has only our column, and those that the system needs to identify a student.
 
 use crate::import::autolab_export::AutolabGradeExport;
-use crate::import::autolab_table::find_column;
 use crate::import::moodle;
 use crate::import::roster::{Roster, is_points_possible_row};
 use crate::model::identifier::{Kind, normalize_name};
+use crate::model::indexes_where;
 use crate::model::lateness::{LatePolicy, StatedLateness, parse_time};
-use crate::model::lms::RosterColumn;
+use crate::model::lms::{RosterColumn, find_column};
 use crate::tables::reader::{Table, cell, parse_number};
 use crate::tables::writer::to_csv;
 use anyhow::{Result, bail, ensure};
@@ -75,8 +75,7 @@ impl<'a> GradeBook<'a> {
             return Ok(GradeBook { roster, column });
         };
         let find = |fold: fn(&str) -> String| -> Vec<usize> {
-            let is_match = |&index: &usize| fold(cell(header, index)).starts_with(&fold(name));
-            (0..header.len()).filter(is_match).collect()
+            indexes_where(header, |text| fold(text.trim()).starts_with(&fold(name)))
         };
         let mut matches = find(str::to_string);
         if matches.is_empty() {
@@ -133,7 +132,7 @@ impl<'a> GradeBook<'a> {
             return parse_number(&groups[1]);
         }
         if self.rejects_grades_above_maximum() {
-            return parse_number(cell(&rows[self.roster.students[0].row], column + 1));
+            return parse_number(cell(self.roster.row(0), column + 1));
         }
         let canvas_row = rows.iter().find(|row| is_points_possible_row(row))?;
         parse_number(cell(canvas_row, column))
@@ -148,9 +147,8 @@ impl<'a> GradeBook<'a> {
 
     /// Returns whether Moodle refuses to change the student's grade.
     pub fn is_locked(&self, student: usize) -> bool {
-        let row = &self.roster.table.rows[self.roster.students[student].row];
         let column = self.roster.layout.moodle_max_grade_column;
-        column.is_some_and(|column| moodle::is_grade_locked(row, column))
+        column.is_some_and(|column| moodle::is_grade_locked(self.roster.row(student), column))
     }
 
     /// Returns the existing contents of a student's cell.
@@ -191,11 +189,10 @@ impl<'a> GradeBook<'a> {
 
     /// Reads a student's lateness from Moodle's worksheet or from Gradescope's grades.
     pub fn stated_lateness(&self, student: usize, policy: &LatePolicy) -> Option<StatedLateness> {
-        let student = &self.roster.students[student];
-        if let Some(status) = &student.moodle_status {
+        if let Some(status) = &self.roster.students[student].moodle_status {
             return status.stated_lateness(policy);
         }
-        let row = &self.roster.table.rows[student.row];
+        let row = self.roster.row(student);
         let read = |name| Some(cell(row, find_column(header(self.roster), name)?));
         let add_unit = |sum: i64, part: &str| Some(60 * sum + i64::from(part.parse::<u16>().ok()?));
         let seconds = read("latenesshms")?.splitn(3, ':').try_fold(0, add_unit)?;
@@ -207,7 +204,7 @@ impl<'a> GradeBook<'a> {
     }
 
     fn cell_text(&self, student: usize) -> &str {
-        let row = &self.roster.table.rows[self.roster.students[student].row];
+        let row = self.roster.row(student);
         self.column.map_or("", |column| cell(row, column))
     }
 
@@ -319,8 +316,7 @@ impl<'a> GradeBook<'a> {
     /// Returns the index of Brightspace's "End-of-Line Indicator" column, which must remain the
     /// last one.
     fn brightspace_end_column(&self) -> Option<usize> {
-        let is_end = |name: &String| normalize_name(name) == "endoflineindicator";
-        header(self.roster).iter().position(is_end)
+        find_column(header(self.roster), "endoflineindicator")
     }
 
     /// Adds a column to `table`, and returns its index.

@@ -2,6 +2,7 @@
 
 use crate::import::roster::Roster;
 use crate::model::identifier::{Author, Kind, is_email, normalize_name, to_file_name};
+use crate::model::indexes_where;
 use crate::model::lms::{self, COURSE_SYSTEMS, CourseSystem};
 use crate::model::submission::Submission;
 use std::collections::{BTreeMap, HashSet};
@@ -66,9 +67,7 @@ impl<'a> Class<'a> {
             return vec![index];
         }
         let name = normalize_name(text);
-        (0..self.members.len())
-            .filter(|&index| normalize_name(&self.members[index].name) == name)
-            .collect()
+        indexes_where(&self.members, |member| normalize_name(&member.name) == name)
     }
 
     /// Returns, for each submission, the students who made it or may have made it.

@@ -8,7 +8,7 @@ use crate::model::identifier::{Kind, is_number, normalize_name};
 use crate::model::lateness::{
     LatePolicy, Lateness, LatenessFinding, SECONDS_PER_DAY, StatedLateness, parse_time,
 };
-use crate::model::lms::RosterColumn;
+use crate::model::lms::{RosterColumn, find_column};
 use crate::tables::reader::{Row, cell, parse_number};
 use anyhow::{Result, ensure};
 use jiff::Timestamp;
@@ -165,8 +165,7 @@ pub fn find_max_grade_column(header: &[String], rows: &[Row]) -> Option<usize> {
 /// Fails if the "Grade" column does not come directly before the "Maximum grade" column. The grader
 /// finds the column to fill by that position, so it would overwrite another one.
 pub fn check_column_order(header: &[String], max_grade_column: Option<usize>) -> Result<()> {
-    let is_grade = |name: &String| normalize_name(name) == "grade";
-    let columns = header.iter().position(is_grade).zip(max_grade_column);
+    let columns = find_column(header, "grade").zip(max_grade_column);
     ensure!(
         columns.is_none_or(|(grade, max_grade)| grade + 1 == max_grade),
         "its \"Grade\" column is not just before the maximum grade. Keep the columns of Moodle's \
@@ -175,18 +174,10 @@ pub fn check_column_order(header: &[String], max_grade_column: Option<usize>) ->
     Ok(())
 }
 
-/// Returns the index of the column with the time of each student's last upload. Only the English
-/// header is recognized.
-pub fn find_time_column(header: &[String]) -> Option<usize> {
-    let is_time = |name: &String| normalize_name(name) == "lastmodifiedsubmission";
-    header.iter().position(is_time)
-}
-
 /// Returns the columns that may hold the time of each student's last grade, without which Moodle
 /// refuses a worksheet. In a language other than English, they are all the columns with times.
 pub fn find_grade_time_columns(header: &[String], rows: &[Row]) -> Vec<usize> {
-    let is_named = |name: &String| normalize_name(name) == "lastmodifiedgrade";
-    if let Some(column) = header.iter().position(is_named) {
+    if let Some(column) = find_column(header, "lastmodifiedgrade") {
         return vec![column];
     }
     let rows = participant_rows(rows);

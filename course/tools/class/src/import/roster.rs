@@ -6,6 +6,7 @@ use crate::import::moodle;
 use crate::model::identifier::{
     Identifier, Kind, is_same_number, name_spellings, normalize_id, normalize_name, to_file_name,
 };
+use crate::model::indexes_where;
 use crate::model::lms::RosterColumn;
 use crate::tables::reader::{Table, cell, parse_table};
 use anyhow::{Context, Result, ensure};
@@ -131,11 +132,11 @@ impl Roster {
                 .any(|own| (kind == own.kind || kind == Kind::Any) && is_equal(&own.text, &id))
         };
         let can_be_name = matches!(kind, Kind::Name | Kind::Any);
-        let exact = self.filter(|student| {
+        let exact = indexes_where(&self.students, |student| {
             can_be_name && student.name_spellings.contains(&name) || has_id(student, |a, b| a == b)
         });
         if exact.is_empty() {
-            self.filter(|student| has_id(student, is_same_number))
+            indexes_where(&self.students, |student| has_id(student, is_same_number))
         } else {
             exact
         }
@@ -144,7 +145,9 @@ impl Roster {
     /// Finds the members of the group with this name.
     pub fn find_group(&self, name: &str) -> Vec<usize> {
         let name = normalize_group_name(name);
-        self.filter(|student| !name.is_empty() && student.group == name)
+        indexes_where(&self.students, |student| {
+            !name.is_empty() && student.group == name
+        })
     }
 
     /// Returns whether `name` matches a student or a group on the roster.
@@ -156,14 +159,13 @@ impl Roster {
     /// grading worksheet for an assignment without groups.
     pub fn moodle_participant(&self, student: usize) -> Option<&str> {
         self.layout.moodle_max_grade_column?;
-        let row = &self.table.rows[self.students[student].row];
         let has_groups = self.layout.position(RosterColumn::Group).is_some();
-        moodle::participant_number(cell(row, 0)).filter(|_| !has_groups)
+        moodle::participant_number(cell(self.row(student), 0)).filter(|_| !has_groups)
     }
 
-    fn filter(&self, is_match: impl Fn(&Student) -> bool) -> Vec<usize> {
-        let indexes = 0..self.students.len();
-        indexes.filter(|&i| is_match(&self.students[i])).collect()
+    /// Returns a student's row of the table.
+    pub fn row(&self, student: usize) -> &[String] {
+        &self.table.rows[self.students[student].row]
     }
 }
 

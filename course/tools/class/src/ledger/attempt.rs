@@ -194,9 +194,3 @@ pub fn find_newest(attempts: &[Attempt], candidates: &[usize]) -> Vec<usize> {
         newest
     }
 }
-
-/// Returns the indexes of the attempts that satisfy `is_match`.
-pub fn indexes_where(attempts: &[Attempt], is_match: impl Fn(&Attempt) -> bool) -> Vec<usize> {
-    let indexes = 0..attempts.len();
-    indexes.filter(|&i| is_match(&attempts[i])).collect()
-}

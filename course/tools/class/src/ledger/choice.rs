@@ -1,10 +1,11 @@
 //! Chooses which of a student's uploads is graded. No other code makes that choice.
 
-use crate::ledger::attempt::{Attempt, Decision, find_newest, indexes_where};
+use crate::ledger::attempt::{Attempt, Decision, find_newest};
 use crate::ledger::attempt_rule::{AttemptRule, Comparison, TestPoints};
 use crate::ledger::corrections::describe_correction_line;
 use crate::ledger::doubt::Doubt;
 use crate::ledger::repeats::{find_original, is_new_since};
+use crate::model::indexes_where;
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::model::lms;
 use crate::model::submission::Contents;

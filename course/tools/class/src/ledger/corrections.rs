@@ -12,6 +12,7 @@ use crate::ledger::corrections_table::{
     CORRECTIONS_FILE, CorrectionsTable, FIRST_TRIAL_LINE, Line, NO_STUDENT,
 };
 use crate::ledger::journal::{CorrectionLineRecord, Journal};
+use crate::model::indexes_where;
 use crate::model::lateness::LatePolicy;
 use crate::model::submission::{LazyContents, Submission, relative_path};
 use crate::tables::reader::parse_number;
@@ -448,17 +449,13 @@ fn find_uploads(
         is_file(upload.display_path(folder)) || is_file(relative_path(upload.main_path(), folder))
     };
     let path = folder.join(file);
-    let select = |is_match: &dyn Fn(&Submission) -> bool| -> Vec<usize> {
-        let ids = 0..uploads.len();
-        ids.filter(|&id| is_match(&uploads[id])).collect()
-    };
-    let mut named = select(&is_listed);
+    let mut named = indexes_where(uploads, is_listed);
     if named.is_empty() {
-        named = select(&|upload| upload.has_path(&path));
+        named = indexes_where(uploads, |upload| upload.has_path(&path));
     }
     if named.is_empty() {
         // The ledger names only the folder if that holds a single upload.
-        named = select(&|upload| {
+        named = indexes_where(uploads, |upload| {
             path.starts_with(upload.main_path()) && (path.exists() || upload.is_missing())
         });
     }

@@ -1,12 +1,13 @@
 //! Works out how late each of a student's uploads is.
 
-use crate::ledger::attempt::{Attempt, Decision, find_newest, indexes_where};
+use crate::ledger::attempt::{Attempt, Decision, find_newest};
 use crate::ledger::correction_values::Extension;
 use crate::ledger::corrections::{
     ClassData, Corrected, Corrections, DaysLateCorrection, DaysLateTarget, MatchingUploads,
 };
 use crate::ledger::journal::{CorrectionLineRecord, Journal, RosterTimeRecord};
 use crate::ledger::roster_uploads::OUTDATED_ROSTER_MESSAGE;
+use crate::model::indexes_where;
 use crate::model::lateness::{Lateness, LatenessFinding, StatedLateness, days_late, format_time};
 use crate::model::lms;
 use crate::model::submission::{Submission, SubmissionTime};

@@ -1,7 +1,8 @@
 //! Recognizes the uploads that are not new attempts. Those are the uploads without a solution, and
 //! those that repeat the solution of another.
 
-use crate::ledger::attempt::{Attempt, Decision, indexes_where};
+use crate::ledger::attempt::{Attempt, Decision};
+use crate::model::indexes_where;
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::model::submission::Contents;
 use grade::lab::Lab;

@@ -1,6 +1,7 @@
 //! The course systems: how each one names its exported files and its grade book's columns.
 
 use crate::model::identifier::Kind::{self, Email, Id, Login, Name};
+use crate::model::identifier::normalize_name;
 use RosterColumn::{FirstName, Group, Identifier, LastName, Status};
 use regex_lite::Regex;
 use std::sync::LazyLock;
@@ -199,4 +200,9 @@ pub fn column_with_header(header: &str) -> Option<RosterColumn> {
         .flat_map(|system| system.columns)
         .find(|(_, headers)| headers.split(' ').any(|known| known == header))
         .map(|(column, _)| *column)
+}
+
+/// Returns the column whose normalized header is `name`.
+pub fn find_column(header: &[String], name: &str) -> Option<usize> {
+    header.iter().position(|cell| normalize_name(cell) == name)
 }

@@ -6,6 +6,7 @@ use crate::import::grade_book::is_same_score;
 use crate::import::roster::Roster;
 use crate::ledger::journal::{Journal, RosterTimeRecord};
 use crate::ledger::roster_uploads::read_upload_time;
+use crate::model::indexes_where;
 use crate::model::submission::{Submission, read_solution, relative_path};
 use crate::results::folder::{GRADE_BOOK_FILE, LEDGER_FILE, ResultsFolder, SCORES_FILE};
 use crate::settings::Settings;
@@ -102,9 +103,7 @@ impl<'a> LegacyLedger<'a> {
                 let mut paths = upload.paths.iter().chain(&upload.export_entry);
                 paths.any(|path| relative_path(path, folder) == file)
             };
-            let named: Vec<usize> = (0..uploads.len())
-                .filter(|&id| is_named(&uploads[id]))
-                .collect();
+            let named = indexes_where(uploads, is_named);
             // A new download may have replaced the file. The sources show what was graded.
             let student = unescape_formula(cell(row, STUDENT_COLUMN));
             let graded = read_solution(&[self.results.sources_dir(student)], lab);
