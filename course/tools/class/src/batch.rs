@@ -350,7 +350,6 @@ impl ClassRun<'_> {
                 corrections: &self.corrections,
                 question_lines: format_questions(&questions, &self.corrections)?,
                 scheme: self.scheme,
-                policy: self.data.policy,
                 assignment: assignment_title(options),
                 solutions: &solutions,
                 test_results: ledger

@@ -28,7 +28,7 @@ pub struct GradingScheme {
     max_accepted_grade: Option<f64>,
     /// The maximum grade to enter if a new column is added to the grade book.
     pub new_column_maximum: f64,
-    late_policy: LatePolicy,
+    pub late_policy: LatePolicy,
 }
 
 impl GradingScheme {

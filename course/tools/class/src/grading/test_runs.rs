@@ -125,9 +125,9 @@ impl StoredTestResults {
 
     fn read_legacy_run(&self, solution: &Solution) -> Option<TestRun> {
         let legacy = self.legacy.as_ref()?;
-        let log = self.read_legacy_log(solution, LEGACY_LOG_EXTENSION);
-        let output = log.or_else(|| {
-            let log = self.read_legacy_log(solution, DOUBTFUL_LOG_EXTENSION)?;
+        let read_log = |extension| read_scored_log(&self.legacy_path(solution, extension)?);
+        let output = read_log(LEGACY_LOG_EXTENSION).or_else(|| {
+            let log = read_log(DOUBTFUL_LOG_EXTENSION)?;
             (!legacy.used_work_dir && legacy_results::is_trustworthy(&log)).then_some(log)
         })?;
         Some(TestRun {
@@ -136,10 +136,6 @@ impl StoredTestResults {
             policy: legacy.policy.clone(),
             output,
         })
-    }
-
-    fn read_legacy_log(&self, solution: &Solution, extension: &str) -> Option<String> {
-        read_scored_log(&self.legacy_path(solution, extension)?)
     }
 
     fn runs_path(&self, solution: &Solution) -> PathBuf {

@@ -108,9 +108,7 @@ pub fn hash_test_sources(workspace: &Path, hidden: Option<&HiddenTests>) -> u64 
 fn hash_dir(dir: &Path) -> io::Result<u64> {
     let mut archive = TarWriter::new();
     archive.add_tree(dir)?;
-    let mut hasher = StableHasher::new();
-    hasher.add_bytes(&archive.finish()?);
-    Ok(hasher.finish())
+    Ok(hash_contents([archive.finish()?]))
 }
 
 /// Existing results folders depend on the expected values, so they must never change.

@@ -7,7 +7,6 @@ use crate::import::grade_book::{ExistingGrade, GradeBook};
 use crate::ledger::corrections_table::CorrectionsTable;
 use crate::ledger::records::Ledger;
 use crate::ledger::view::abbreviate_names;
-use crate::model::lateness::LatePolicy;
 use crate::results::autolab_import::AutolabImport;
 use crate::results::feedback::{build_moodle_feedback_archive, feedback_text};
 use crate::results::folder::{
@@ -35,7 +34,6 @@ pub struct OutputWriter<'a> {
     /// The text of the open questions.
     pub question_lines: Vec<String>,
     pub scheme: &'a GradingScheme,
-    pub policy: &'a LatePolicy,
     /// The assignment's name, such as "Lab 3A".
     pub assignment: String,
     /// The solution of each student's attempt to test.
@@ -113,7 +111,6 @@ impl OutputWriter<'_> {
             resemblances: &self.resemblances,
             releases: self.describe_releases(),
             scheme: self.scheme,
-            policy: self.policy,
             import_instructions: self.describe_import_file(),
             scale_advice: self
                 .grade_book

@@ -6,7 +6,7 @@ use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, Status, round};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::records::Ledger;
 use crate::ledger::view::to_terminal_lines;
-use crate::model::lateness::{LatePolicy, Lateness};
+use crate::model::lateness::Lateness;
 use crate::results::folder::feedback_file_name;
 use crate::tables::reader::Row;
 use crate::tables::writer::to_aligned_text;
@@ -43,7 +43,6 @@ pub struct ReportInput<'a> {
     /// The names of the releases that made the test results.
     pub releases: String,
     pub scheme: &'a GradingScheme,
-    pub policy: &'a LatePolicy,
     /// A sentence that says which file and column to import into the course system.
     pub import_instructions: String,
     /// Advice for the instructor if the scaled grades do not fit the grade book's maximum.
@@ -221,7 +220,8 @@ fn notes_section(input: &ReportInput<'_>) -> Section {
     let mut add = |subject: &str, note: &str| {
         rows.push(vec![Cell::Text(subject.into()), Cell::Text(note.into())])
     };
-    if input.policy.is_zone_assumed && input.policy.deadline.is_some() {
+    let policy = &input.scheme.late_policy;
+    if policy.is_zone_assumed && policy.deadline.is_some() {
         add(
             "The class",
             "the deadline is in this machine's zone unless you pass --time-zone",
@@ -258,7 +258,8 @@ fn ignored_edits_section(input: &ReportInput<'_>) -> Section {
 }
 
 fn overview_section(input: &ReportInput<'_>, summary: &str) -> Section {
-    let ReportInput { scheme, policy, .. } = *input;
+    let scheme = input.scheme;
+    let policy = &scheme.late_policy;
     let deadline = policy.describe_deadline().unwrap_or_else(|| {
         "None was given with --due, so only the course system's marks show lateness.".to_string()
     });
