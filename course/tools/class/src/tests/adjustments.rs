@@ -47,8 +47,7 @@ fn a_changed_test_result_is_a_question_until_it_is_answered() {
         assert_eq!(class.points(), [""]);
         class.answer(&output, answer);
         for _ in 0..2 {
-            class.run(&[]).unwrap();
-            assert_eq!(class.points(), [points]);
+            class.run_expecting_points(&[], &[points]);
         }
     }
 }
@@ -77,8 +76,7 @@ fn the_same_result_or_another_scale_is_no_question() {
         let class = grade_class("5");
         adjust(&class, adjustment);
         for args in [&[][..], &RETEST_ARGS, &["--full-marks", "100"]] {
-            class.run(args).unwrap();
-            assert_eq!(class.points(), [points]);
+            class.run_expecting_points(args, &[points]);
         }
     }
 }

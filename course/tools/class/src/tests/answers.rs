@@ -65,8 +65,7 @@ fn an_answer_follows_a_file_that_the_instructor_moves() {
         class.path("handins/late/bcole"),
     )
     .unwrap();
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["", "8"]);
+    class.run_expecting_points(&[], &["", "8"]);
     assert_eq!(class.rows("ledger.csv").len(), 2);
 }
 
@@ -75,8 +74,7 @@ fn an_extension_to_a_date_is_subtracted_from_corrected_days() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_to_blackboard("bcole", "2026-12-01-20-00-00", 10);
     class.write_corrections("student,days late,extension\nbcole,3,2026-12-02\n");
-    class.run(&LATE_RULE_ARGS).unwrap();
-    assert_eq!(class.points(), ["", "8"]);
+    class.run_expecting_points(&LATE_RULE_ARGS, &["", "8"]);
     class.write_corrections("student,days late,extension\nbcole,3,2026-12-02 09:00\n");
     class.run_expecting_question(&[], "If the extension leaves it 2 days late");
 }

@@ -1,8 +1,6 @@
 //! A later upload never lowers a grade unless someone decided that it should.
 
-use super::{LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains};
-
-const ON_TIME: &str = "2026-12-01-20-00-00";
+use super::{LATE_RULE_ARGS, ON_TIME, TWO_STUDENT_ROSTER, TestClass, assert_contains};
 
 #[test]
 fn an_earlier_attempt_is_tested_only_if_it_could_earn_more() {
@@ -30,8 +28,7 @@ fn a_copy_of_an_upload_that_was_too_late_does_not_reopen_a_choice() {
     class.run(&[]).unwrap();
 
     class.submit("bellanna_LATE_1_102_raft-2.rs", 9);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["7", ""]);
+    class.run_expecting_points(&[], &["7", ""]);
 }
 
 #[test]
@@ -70,6 +67,5 @@ fn a_login_identifies_a_student_who_goes_by_another_first_name() {
     let class = TestClass::new("Name,Login\nAnnabel Bell,abell\nBenjamin T. Cole,bcole\n");
     class.submit_to_blackboard("abell", ON_TIME, 7);
     class.submit_to_blackboard("bcole", ON_TIME, 8);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["7", "8"]);
+    class.run_expecting_points(&[], &["7", "8"]);
 }

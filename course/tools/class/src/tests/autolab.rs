@@ -1,5 +1,6 @@
 //! The round trip with Autolab: its grade export comes in, and its import file goes out.
 
+use super::evenings::world::{DAY, HOUR};
 use super::{TestClass, assert_contains};
 use crate::model::lateness::parse_deadline;
 use grade::lab::Part;
@@ -16,9 +17,6 @@ const LATE_RULE_ARGS: [&str; 5] = [
     "America/New_York",
     "--late-rule",
 ];
-
-const HOUR: i64 = 60 * 60;
-const DAY: i64 = 24 * HOUR;
 
 /// Formats a time that is `seconds` after the deadline as Autolab exports it.
 fn export_time(seconds: i64) -> String {
@@ -229,8 +227,7 @@ fn autolabs_extensions_and_tweaks_count_once() {
         let class = TestClass::new(&(export_header(&PROBLEMS) + &row));
         submit(&class, "a", 1, [5.0, 5.0]);
         write_corrections(&class, correction);
-        class.run(&LATE_RULE_ARGS).unwrap();
-        assert_eq!(class.points(), [points]);
+        class.run_expecting_points(&LATE_RULE_ARGS, &[points]);
         assert_eq!(
             class.read_result("autolab.csv"),
             format!("a@x.edu,{scores}\n")
@@ -322,7 +319,7 @@ fn the_empty_submission_that_an_import_created_raises_no_question() {
         class.run(&LATE_RULE_ARGS).unwrap();
         let students = [("a", Some(0)), ("b", Some(seconds))];
         let later = create_class(&PROBLEMS, &students);
-        std::fs::copy(later.path("roster.csv"), class.path("roster.csv")).unwrap();
+        class.write("roster.csv", later.read("roster.csv"));
         assert_eq!(class.run(&[]).is_ok(), is_ours, "{seconds}");
     }
 }

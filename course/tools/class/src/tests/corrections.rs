@@ -6,8 +6,7 @@ fn graded_class() -> TestClass {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_to_blackboard("abell", "2026-12-01-20-00-00", 10);
     class.submit_to_blackboard("bcole", "2026-12-03-10-00-00", 5);
-    class.run(&["--due", "2026-12-01", "--late-rule"]).unwrap();
-    assert_eq!(class.points(), ["10", "4"]);
+    class.run_expecting_points(&["--due", "2026-12-01", "--late-rule"], &["10", "4"]);
     class
 }
 
@@ -22,18 +21,14 @@ fn a_later_assignment_replaces_an_earlier_one() {
         "If abell counts, then Anna Bell gets 5",
     );
     class.confirm("abell", "1");
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["1", ""]);
+    class.run_expecting_points(&[], &["1", ""]);
     let process = class.grader_process_line("Anna Bell");
 
-    class.run(&["--is", "x=Ben Cole"]).unwrap();
-    assert_eq!(class.points(), ["5", "1"]);
+    class.run_expecting_points(&["--is", "x=Ben Cole"], &["5", "1"]);
     assert_eq!(class.grader_process_line("Ben Cole"), process);
 
-    class.run(&["--is", "x=abell", "--is", "x=bcole"]).unwrap();
-    assert_eq!(class.points(), ["1", "1"]);
-    class.run(&["--is", "x=nobody"]).unwrap();
-    assert_eq!(class.points(), ["5", ""]);
+    class.run_expecting_points(&["--is", "x=abell", "--is", "x=bcole"], &["1", "1"]);
+    class.run_expecting_points(&["--is", "x=nobody"], &["5", ""]);
     assert!(!class.path("results/Ben Cole.txt").exists());
 }
 
@@ -94,8 +89,7 @@ fn the_file_is_read_as_spreadsheets_save_it() {
         class.write_corrections(bytes);
         let file = "Lab_abell_attempt_2026-12-01-20-00-00_raft.rs";
         class.run(&["--is", &format!("{file}=abell")]).unwrap();
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), ["10", "2.5"]);
+        class.run_expecting_points(&[], &["10", "2.5"]);
     }
 }
 

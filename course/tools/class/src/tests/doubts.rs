@@ -1,10 +1,8 @@
 //! The review asks only for a choice between grades, and accepts the instructor's decisions.
 
-use super::{LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains};
+use super::{LATE_RULE_ARGS, ON_TIME, TWO_STUDENT_ROSTER, TestClass, assert_contains};
 use serde_json::json;
 use std::fs;
-
-const ON_TIME: &str = "2026-12-01-20-00-00";
 
 fn autolab_class(version: u32, points: usize, exported_score: u32) -> TestClass {
     let class = TestClass::new(&format!(
@@ -42,8 +40,7 @@ fn a_grade_in_the_course_system_stays_until_the_computed_points_are_confirmed() 
             }
             class.confirm("Anna Bell", "4");
             for _ in 0..2 {
-                class.run(&[]).unwrap();
-                assert_eq!(class.points(), ["4"]);
+                class.run_expecting_points(&[], &["4"]);
             }
         }
     }
@@ -82,8 +79,7 @@ fn an_upload_that_fails_the_first_test_is_not_an_on_time_attempt() {
     class.submit_script(&file, r#"echo '{"scores":{"first":0,"second":5}}'; exit"#);
     class.submit_to_blackboard("abell", "2026-12-02-20-00-00", 10);
     let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
-    class.run(&args).unwrap();
-    assert_eq!(class.points(), ["9", ""]);
+    class.run_expecting_points(&args, &["9", ""]);
 }
 
 #[test]
@@ -99,8 +95,7 @@ fn more_time_for_the_class_never_lowers_a_grade() {
             class.submit_to_blackboard(login, "2026-12-02-20-00-00", second);
         }
         let args = [&LATE_RULE_ARGS[..], &["--attempt", rule, "--late-days=0"]].concat();
-        class.run(&args).unwrap();
-        assert_eq!(class.points(), ["9", "2"]);
+        class.run_expecting_points(&args, &["9", "2"]);
         for args in [&more_time[..], &[]] {
             class.run(args).unwrap();
             assert_eq!(class.points(), ["9", bens], "{more_time:?}");
@@ -203,8 +198,7 @@ fn a_correction_that_is_changed_or_deleted_is_a_decision() {
         ("abell,,-1", "8"),
     ] {
         class.write_corrections(format!("student,extension,adjustment\n{line}"));
-        class.run(&LATE_RULE_ARGS).unwrap();
-        assert_eq!(class.points(), [points, ""]);
+        class.run_expecting_points(&LATE_RULE_ARGS, &[points, ""]);
     }
 }
 
@@ -227,8 +221,7 @@ fn a_score_that_a_later_run_superseded_is_replaced() {
     class.append_correction(&[("student", "anna"), ("adjustment", "-2")]);
     class.run(&[]).unwrap();
     class.write("roster.csv", "Name,Lab\nanna,9\n");
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["7"]);
+    class.run_expecting_points(&[], &["7"]);
 }
 
 #[test]
@@ -237,7 +230,7 @@ fn a_deduction_in_autolab_is_seen_on_a_version_that_does_not_count() {
         let class = autolab_class(1, 10, 10);
         class.run(&["--attempt", "best"]).unwrap();
         class.submit("a@x.edu_2_raft.rs", 9);
-        let export = fs::read_to_string(autolab_class(2, 9, score).path("roster.csv")).unwrap();
+        let export = autolab_class(2, 9, score).read("roster.csv");
         class.write("roster.csv", export.replace("10:00:00", "11:00:00"));
         assert_eq!(class.run(&[]).is_err(), is_doubtful, "{score}");
     }
@@ -250,8 +243,7 @@ fn work_that_arrives_replaces_the_zero_for_missing_work() {
     class.submit("ben/raft.rs", 5);
     let class = class.after_listing(&[]);
     class.append_correction(&[("student", "ben"), ("adjustment", "1")]);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["0", "6"]);
+    class.run_expecting_points(&[], &["0", "6"]);
 }
 
 #[test]
@@ -260,8 +252,7 @@ fn a_grade_that_was_entered_for_work_of_unknown_lateness_stays_in_every_run() {
         let class = TestClass::new(&format!("Name,Lab 2A\nAnna Bell,{entered}\n"));
         class.submit("bellanna_LATE_1_100_raft.rs", 10);
         for _ in 0..3 {
-            class.run(&["--late-rule"]).unwrap();
-            assert_eq!(class.points(), [entered]);
+            class.run_expecting_points(&["--late-rule"], &[entered]);
             assert!(class.imports().is_empty());
         }
         assert_contains(&class.read_result("Anna Bell.txt"), "at least 1 day late");

@@ -275,10 +275,7 @@ impl GradingSession<'_> {
     /// Checks that the only file to import has exactly the current grades.
     fn check_imports(&self) {
         // Autolab's file has scores for problems instead, which the tests in `autolab` cover.
-        if fs::read_to_string(self.class.path("roster.csv"))
-            .unwrap()
-            .starts_with("Submission")
-        {
+        if self.class.read("roster.csv").starts_with("Submission") {
             return;
         }
         let people: Vec<&Person> = self.teams.iter().flat_map(|team| &team.members).collect();

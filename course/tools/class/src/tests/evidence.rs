@@ -1,6 +1,6 @@
 //! The course system's own figures decide, and other signs become questions or notes.
 
-use super::uploads::{ON_TIME_UNIX_SECONDS, git, moodle_worksheet};
+use super::uploads::{ON_TIME_UNIX_SECONDS, git, late_worksheet, moodle_worksheet};
 use super::{LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains, create_git_history};
 use jiff::tz::TimeZone;
 use std::fs;
@@ -34,8 +34,7 @@ fn an_extension_in_both_moodle_and_a_correction_is_not_subtracted_twice() {
         let class = TestClass::new(&moodle_worksheet(&status, time));
         class.submit("Ben Cole_2_assignsubmission_file/raft.rs", 10);
         class.write_corrections("student,extension\nBen Cole,2\n");
-        class.run(&LATE_RULE_ARGS).unwrap();
-        assert_eq!(class.points(), ["9"]);
+        class.run_expecting_points(&LATE_RULE_ARGS, &["9"]);
     }
 }
 
@@ -44,19 +43,16 @@ fn an_extension_stays_the_same_if_a_later_status_does_not_give_the_days_late() {
     // In the first case, Moodle has the extension too.
     for (extension, first_day, later_day, points) in [("2", 4, 9, "9"), ("2026-12-03", 2, 7, "10")]
     {
-        let worksheet = |delay, time| moodle_worksheet(&format!("Submitted - {delay} late"), time);
         let first_time = format!("{first_day}.12.2026 10:00");
-        let class = TestClass::new(&worksheet("10 hours 1 min", &first_time));
+        let class = TestClass::new(&late_worksheet("10 hours 1 min", &first_time));
         class.submit("Ben Cole_2_assignsubmission_file/raft.rs", 10);
         class.write_corrections(format!("student,extension\nBen Cole,{extension}\n"));
-        class.run(&LATE_RULE_ARGS).unwrap();
-        assert_eq!(class.points(), [points]);
+        class.run_expecting_points(&LATE_RULE_ARGS, &[points]);
 
         let later_time = format!("{later_day}.12.2026 00:01");
-        class.write("roster.csv", worksheet("5 days", &later_time));
+        class.write("roster.csv", late_worksheet("5 days", &later_time));
         class.submit("Ben Cole_2_assignsubmission_file/write-up.pdf", 1);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), [points]);
+        class.run_expecting_points(&[], &[points]);
     }
 }
 
@@ -114,8 +110,7 @@ fn an_extension_that_the_new_deadline_has_passed_changes_nothing() {
     let class = class.after_listing(&LATE_RULE_ARGS);
     class.append_correction(&[("student", "abell"), ("extension", "2026-12-02")]);
     for args in [&["--due", "2026-12-04"][..], &[]] {
-        class.run(args).unwrap();
-        assert_eq!(class.points(), ["9", ""]);
+        class.run_expecting_points(args, &["9", ""]);
     }
 }
 
@@ -153,7 +148,7 @@ fn a_student_without_an_upload_is_a_question_if_the_group_has_one() {
 
 #[test]
 fn moodles_status_says_nothing_about_an_emailed_file() {
-    let worksheet = moodle_worksheet("Submitted - 10 hours 1 min late", "2.12.2026 10:00");
+    let worksheet = late_worksheet("10 hours 1 min", "2.12.2026 10:00");
     let class = TestClass::new(&worksheet);
     class.submit_solution("Ben Cole_2_assignsubmission_file/a.tar", 10);
     class.submit_solution("emailed.tar", 10);
@@ -165,11 +160,10 @@ fn moodles_status_says_nothing_about_an_emailed_file() {
 fn a_replaced_uploads_late_status_holds_only_while_moodles_deadline_does() {
     let file = "Ben Cole_2_assignsubmission_file/raft.rs";
     for (delay, points) in [("1 day 10 hours", "9"), ("10 hours 1 min", "")] {
-        let worksheet = |delay, time| moodle_worksheet(&format!("Submitted - {delay} late"), time);
-        let class = TestClass::new(&worksheet("10 hours 1 min", "2.12.2026 10:00"));
+        let class = TestClass::new(&late_worksheet("10 hours 1 min", "2.12.2026 10:00"));
         class.submit(file, 10);
         let class = class.after_listing(&["--late-rule", "--attempt", "best"]);
-        class.write("roster.csv", worksheet(delay, "3.12.2026 10:00"));
+        class.write("roster.csv", late_worksheet(delay, "3.12.2026 10:00"));
         class.submit(file, 5);
         assert_eq!(class.run(&[]).is_err(), points.is_empty());
         assert_eq!(class.points(), [points]);
@@ -178,37 +172,32 @@ fn a_replaced_uploads_late_status_holds_only_while_moodles_deadline_does() {
 
 #[test]
 fn a_later_copy_in_moodle_is_as_late_as_its_corrected_original() {
-    let worksheet = |delay, time| moodle_worksheet(&format!("Submitted - {delay} late"), time);
-    let class = TestClass::new(&worksheet("1 day 10 hours", "3.12.2026 10:00"));
+    let class = TestClass::new(&late_worksheet("1 day 10 hours", "3.12.2026 10:00"));
     class.submit_solution("Ben Cole_2_assignsubmission_file/a.tar", 10);
     let class = class.after_listing(&["--late-rule"]);
     class.append_correction(&[("student", "Ben Cole"), ("days late", "1")]);
     class.run(&[]).unwrap();
     class.write(
         "roster.csv",
-        worksheet("2 days 10 hours", "4.12.2026 10:00"),
+        late_worksheet("2 days 10 hours", "4.12.2026 10:00"),
     );
     class.submit_solution("Ben Cole_2_assignsubmission_file/b.tar", 10);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["9"]);
+    class.run_expecting_points(&[], &["9"]);
 }
 
 #[test]
 fn a_later_copy_in_moodle_keeps_the_limit_that_an_earlier_status_set() {
-    let worksheet = |delay, time| moodle_worksheet(&format!("Submitted - {delay} late"), time);
-    let class = TestClass::new(&worksheet("10 hours 1 min", "2.12.2026 10:00"));
+    let class = TestClass::new(&late_worksheet("10 hours 1 min", "2.12.2026 10:00"));
     class.submit_solution("Ben Cole_2_assignsubmission_file/a.tar", 10);
     class.submit("Ben Cole_2_assignsubmission_file/write-up.pdf", 1);
     class.write_corrections("student,extension\nBen Cole,1\n");
-    class.run(&LATE_RULE_ARGS).unwrap();
-    assert_eq!(class.points(), ["10"]);
+    class.run_expecting_points(&LATE_RULE_ARGS, &["10"]);
     class.write(
         "roster.csv",
-        worksheet("2 days 10 hours", "4.12.2026 10:00"),
+        late_worksheet("2 days 10 hours", "4.12.2026 10:00"),
     );
     class.submit_solution("Ben Cole_2_assignsubmission_file/b.tar", 10);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["10"]);
+    class.run_expecting_points(&[], &["10"]);
 }
 
 #[test]
@@ -218,8 +207,7 @@ fn days_late_for_a_write_up_do_not_make_the_code_late() {
     class.submit("bellanna_LATE_1_101_writeup.pdf", 1);
     let class = class.after_listing(&["--late-rule"]);
     class.append_correction(&[("student", "Anna Bell"), ("days late", "1")]);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["10", ""]);
+    class.run_expecting_points(&[], &["10", ""]);
 }
 
 #[test]
@@ -237,7 +225,7 @@ fn moodles_deadline_is_compared_with_ours_in_german_and_us_dates() {
         "Mittwoch, 2. Dezember 2026, 10:00",
         "Wednesday, December 2, 2026, 10:00 AM",
     ] {
-        let worksheet = moodle_worksheet("Submitted - 10 hours 1 min late", &format!("{time:?}"));
+        let worksheet = late_worksheet("10 hours 1 min", &format!("{time:?}"));
         let class = TestClass::new(&worksheet);
         class.submit("Ben Cole_2_assignsubmission_file/raft.rs", 10);
         let args = [&LATE_RULE_ARGS[2..], &["--due", "2026-12-02"]].concat();

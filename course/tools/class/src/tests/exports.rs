@@ -87,8 +87,7 @@ fn the_last_ilias_upload_counts_and_its_prefix_marks_it_late() {
     assert!(class.run(&["--late-rule"]).is_err());
     assert_eq!(class.points(), ["3", ""]);
     class.write_corrections("student,days late\nbcole,1\n");
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["3", "9"]);
+    class.run_expecting_points(&[], &["3", "9"]);
     assert_eq!(class.read_result("sources/Ben Cole/raft.rs").len(), 10);
 
     let files = ["Bell_Anna_abell_1001/Remise tardive - lab3.tar"];
@@ -101,16 +100,14 @@ fn an_ilias_team_shares_its_uploads() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit("Lab/Team 12/Bell_Anna_abell_1001/raft.rs", 5);
     fs::create_dir(class.path("handins/Lab/Team 12/Cole_Ben_bcole_1002")).unwrap();
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["5", "5"]);
+    class.run_expecting_points(&[], &["5", "5"]);
 
     // The export does not show which member uploaded last.
     class.submit("Lab/Team 12/Cole_Ben_bcole_1002/raft.rs", 7);
     assert!(class.run(&[]).is_err());
     assert_eq!(class.points(), ["", ""]);
     let choice = "Lab/Team 12/Bell_Anna_abell_1001/raft.rs=Anna Bell + Ben Cole";
-    class.run(&["--is", choice]).unwrap();
-    assert_eq!(class.points(), ["5", "5"]);
+    class.run_expecting_points(&["--is", choice], &["5", "5"]);
 }
 
 #[test]
@@ -127,8 +124,7 @@ fn submittys_git_submissions_are_in_the_checkout_folder() {
     assert!(class.run(&[]).is_err());
     assert_eq!(class.points(), ["5", ""]);
     class.submit("checkout/bcole/1/raft/src/raft.rs", 7);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["5", "7"]);
+    class.run_expecting_points(&[], &["5", "7"]);
 }
 
 #[test]

@@ -55,8 +55,7 @@ fn a_grader_that_fails_gives_no_grade_and_is_run_again() {
         assert_eq!(class.points(), [""], "{failure}");
         assert_contains(&class.read_result("scores.csv"), reason);
         assert!(class.stored_logs().is_empty(), "{failure}");
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), ["7"]);
+        class.run_expecting_points(&[], &["7"]);
     }
 }
 

@@ -11,13 +11,11 @@ fn each_late_day_costs_a_tenth_and_the_fourth_costs_everything() {
     for (day, points) in [(1, "10"), (2, "9"), (3, "8"), (4, "7"), (5, "0")] {
         let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit_to_blackboard("abell", &format!("2026-12-0{day}-23-59-59"), 10);
-        class.run(&LATE_RULE_ARGS[..2]).unwrap();
-        assert_eq!(class.points(), ["10", ""]);
+        class.run_expecting_points(&LATE_RULE_ARGS[..2], &["10", ""]);
         if points == "0" {
             class.run_expecting_note(&LATE_RULE_ARGS, "would earn 10");
         }
-        class.run(&LATE_RULE_ARGS).unwrap();
-        assert_eq!(class.points(), [points, ""]);
+        class.run_expecting_points(&LATE_RULE_ARGS, &[points, ""]);
     }
 }
 

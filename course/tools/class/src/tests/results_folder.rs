@@ -1,7 +1,6 @@
 //! Resuming, remembered settings, shards, and results folders from earlier releases.
 
 use super::{TWO_STUDENT_ROSTER, TestClass, assert_contains};
-use std::fs;
 use std::process::Command;
 
 #[test]
@@ -63,8 +62,7 @@ fn a_results_folder_of_the_first_release_can_be_reused() {
     let class = TestClass::with_files("", &["anna/raft.rs"]);
     class.write("results/scores.csv", "hand-in,points\n");
     class.write("results/anna.txt", "old feedback");
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["0"]);
+    class.run_expecting_points(&[], &["0"]);
 }
 
 /// Returns a class with the results of a release that stored them only in the feedback files.
@@ -83,8 +81,7 @@ fn class_from_earlier_release(tests_line: &str) -> TestClass {
 fn an_earlier_releases_results_and_assignments_survive() {
     let class = class_from_earlier_release("").after_listing(&[]);
     for _ in 0..2 {
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), ["7", "7"]);
+        class.run_expecting_points(&[], &["7", "7"]);
     }
     assert_contains(
         &class.read_result("corrections.csv"),
@@ -97,10 +94,8 @@ fn an_earlier_releases_results_and_assignments_survive() {
 #[test]
 fn changed_tests_are_run_again_on_request_with_the_stored_seed() {
     let class = class_from_earlier_release("lab 1\n");
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["7", "7"]);
-    class.run(&["--retest"]).unwrap();
-    assert_eq!(class.points(), ["2", "2"]);
+    class.run_expecting_points(&[], &["7", "7"]);
+    class.run_expecting_points(&["--retest"], &["2", "2"]);
     assert_contains(
         &class.grader_process_line("Anna Bell"),
         "--first-seed 4242 ",
@@ -134,7 +129,7 @@ fn merged_shards_equal_one_run() {
     run_into("@results", &[]);
     assert_eq!(processes().collect::<Vec<_>>(), before);
     for name in ["scores.csv", "options"] {
-        let whole = fs::read_to_string(class.path("whole").join(name)).unwrap();
+        let whole = class.read(&format!("whole/{name}"));
         assert_eq!(class.read_result(name), whole);
     }
     assert_contains(&class.read_result("scores.csv"), "\"s7\",7,7,0,\"\"");

@@ -3,7 +3,6 @@
 use super::{TestClass, assert_contains, format_log};
 use grade::lab::Part;
 use serde_json::{Value, json};
-use std::fs;
 
 const HIDDEN_PROBLEM: &str = "hidden secret";
 
@@ -27,6 +26,12 @@ fn outcomes_of_2a(passes: [bool; 2]) -> Vec<(&'static str, bool)> {
     names.zip(passes).collect()
 }
 
+fn class_with_passing_student() -> TestClass {
+    let class = TestClass::new("");
+    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    class
+}
+
 /// Grades with the class's temporary folder as the lab's workspace, and returns the output.
 fn grade(class: &TestClass, args: &str, grader_args: &str) -> String {
     let line = format!("--out @results {args} -- --workspace @. {grader_args}");
@@ -36,8 +41,7 @@ fn grade(class: &TestClass, args: &str, grader_args: &str) -> String {
 
 /// Returns the arguments of each run of the stub grader so far.
 fn grader_runs(class: &TestClass) -> Vec<String> {
-    let runs = fs::read_to_string(class.path("runs")).unwrap();
-    runs.lines().map(String::from).collect()
+    class.read("runs").lines().map(String::from).collect()
 }
 
 #[test]
@@ -68,8 +72,7 @@ fn new_points_are_applied_without_testing_again() {
 
 #[test]
 fn other_conditions_test_again_with_the_same_first_seed() {
-    let class = TestClass::new("");
-    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    let class = class_with_passing_student();
     grade(&class, "", "--part 2A");
     let first_seed = class
         .read_result("options")
@@ -89,9 +92,8 @@ fn other_conditions_test_again_with_the_same_first_seed() {
 
 #[test]
 fn an_update_is_tested_only_on_request() {
-    let class = TestClass::new("");
+    let class = class_with_passing_student();
     class.write(".release", "old\n");
-    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
     grade(&class, "", "--part 2A");
 
     class.write(".release", "new\n");
@@ -130,8 +132,7 @@ fn a_test_that_an_update_adds_counts_only_on_request() {
 
 #[test]
 fn adding_a_hidden_test_runs_only_that_test_and_its_output_can_stay_secret() {
-    let class = TestClass::new("");
-    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    let class = class_with_passing_student();
     grade(&class, "", "--part 2A");
     class.write("hidden/mine.rs", "pub fn test_secret_2a() {}");
     for (feedback, is_shown) in [("result", false), ("full", true), ("result", false)] {
@@ -151,8 +152,7 @@ fn adding_a_hidden_test_runs_only_that_test_and_its_output_can_stay_secret() {
 
 #[test]
 fn a_build_that_fails_only_for_an_added_test_gives_no_grade() {
-    let class = TestClass::new("");
-    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    let class = class_with_passing_student();
     grade(&class, "", "--part 2A");
     class.write("hidden/mine.rs", "pub fn test_secret_2a() {}");
     let broken = json!({"Build": {"raft.rs": {"passed": false, "hint": "It took too long"}}});
@@ -208,8 +208,7 @@ fn a_hidden_test_counts_in_the_credit_for_code_that_does_not_compile() {
 
 #[test]
 fn options_after_the_dashes_are_remembered_until_they_are_replaced_or_reset() {
-    let class = TestClass::new("");
-    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    let class = class_with_passing_student();
     class.write("hidden/mine.rs", "pub fn test_secret_2a() {}");
     let first = "--part 2A --hidden @hidden --hidden-points=1 --broken 10 --runs 2";
     grade(&class, "--list", first);
@@ -227,8 +226,7 @@ fn options_after_the_dashes_are_remembered_until_they_are_replaced_or_reset() {
 
 #[test]
 fn another_first_seed_lasts_for_one_run() {
-    let class = TestClass::new("");
-    submit_outcomes(&class, "anna", &outcomes_of_2a([true, true]));
+    let class = class_with_passing_student();
     grade(&class, "", "--part 2A --first-seed 5");
     assert_contains(&grade(&class, "", ""), "No settings changed");
     assert_contains(&grade(&class, "", "--first-seed 6"), "--first-seed: 5 -> 6");

@@ -1,5 +1,6 @@
 //! Every upload is a row of the ledger, and the run asks if it is unclear which one counts.
 
+use super::evenings::world::DAY;
 use super::{
     LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains, create_git_history, pack,
     pack_raft_source,
@@ -11,7 +12,6 @@ use zip::write::{SimpleFileOptions, ZipWriter};
 
 /// The Unix time of noon on the day of the deadline.
 pub const ON_TIME_UNIX_SECONDS: i64 = 1_796_126_400;
-const DAY: i64 = 24 * 60 * 60;
 const RAFT_PATH: &str = "raft/src/raft.rs";
 const MOODLE_FOLDER: &str = "Ben Cole_2_assignsubmission_file";
 
@@ -20,6 +20,11 @@ pub fn moodle_worksheet(status: &str, time: &str) -> String {
         "Identifier,Full name,Status,Grade,Maximum grade,Last modified (submission)\n\
          Participant 2,Ben Cole,{status},,10.00,{time}\n"
     )
+}
+
+/// Returns a worksheet whose status says that the upload at `time` was late by `delay`.
+pub fn late_worksheet(delay: &str, time: &str) -> String {
+    moodle_worksheet(&format!("Submitted - {delay} late"), time)
 }
 
 pub fn git(class: &TestClass, folder: &str, args: &str) {
@@ -128,8 +133,7 @@ fn a_commit_that_a_merge_discarded_is_still_an_attempt() {
     git(&class, "handins/abell", "reset -q");
     let pull = "pull -q --no-rebase --no-edit -s ours ../../other";
     git(&class, "handins/abell", pull);
-    class.run(&["--attempt", "best"]).unwrap();
-    assert_eq!(class.points(), ["9", ""]);
+    class.run_expecting_points(&["--attempt", "best"], &["9", ""]);
 }
 
 #[test]
@@ -141,8 +145,7 @@ fn rewriting_the_history_after_the_deadline_does_not_make_the_code_late() {
     let class = class.after_listing(&[&LATE_RULE_ARGS[..], &["--attempt=latest"]].concat());
     fs::remove_dir_all(&clone).unwrap();
     create_git_history(&clone, &commit(ON_TIME_UNIX_SECONDS + DAY));
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["5", ""]);
+    class.run_expecting_points(&[], &["5", ""]);
 }
 
 #[test]
@@ -159,8 +162,7 @@ fn two_versions_in_one_folder_are_two_rows() {
         class.run_expecting_question(&[], "may be newer");
         assert_eq!(class.undecided_count(), 2);
         class.append_correction(&[("file", &files[1]), ("counts", "yes")]);
-        class.run(&LATE_RULE_ARGS).unwrap();
-        assert_eq!(class.points(), ["7"]);
+        class.run_expecting_points(&LATE_RULE_ARGS, &["7"]);
     }
 }
 
@@ -170,7 +172,7 @@ fn a_question_about_the_order_offers_the_original_instead_of_its_late_copy() {
     class.submit_solution(&format!("{MOODLE_FOLDER}/a.tar"), 3);
     class.submit_solution(&format!("{MOODLE_FOLDER}/b.tar"), 7);
     let class = class.after_listing(&LATE_RULE_ARGS);
-    let late = moodle_worksheet("Submitted - 10 hours 1 min late", "2026-12-02 10:00");
+    let late = late_worksheet("10 hours 1 min", "2026-12-02 10:00");
     class.write("roster.csv", late);
     class.submit_solution(&format!("{MOODLE_FOLDER}/copy of b.tar"), 7);
     let output = class.run_expecting_question(&[], "/b.tar (on time) counts");
@@ -183,8 +185,7 @@ fn an_archive_without_a_solution_does_not_replace_one() {
     class.submit_solution(&format!("{MOODLE_FOLDER}/a.tar"), 7);
     let logs = pack(&[("log.txt", "")]);
     class.write(&format!("handins/{MOODLE_FOLDER}/logs.tar"), &logs);
-    class.run(&LATE_RULE_ARGS).unwrap();
-    assert_eq!(class.points(), ["7"]);
+    class.run_expecting_points(&LATE_RULE_ARGS, &["7"]);
 
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_solution("coleben_2_100_a.tar", 7);
@@ -192,8 +193,7 @@ fn an_archive_without_a_solution_does_not_replace_one() {
     // The loose files of one upload belong together.
     class.submit("bellanna_1_102_raft.rs", 3);
     class.submit("bellanna_1_103_client.rs", 1);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["3", "7"]);
+    class.run_expecting_points(&[], &["3", "7"]);
 }
 
 #[test]
@@ -245,8 +245,7 @@ fn submittys_active_version_counts() {
         class.write("handins/abell/user_assignment_settings.json", settings);
         class.submit("abell/1/raft.rs", 1);
         class.submit("abell/2/raft.rs", 2);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), [points, ""]);
+        class.run_expecting_points(&[], &[points, ""]);
         assert_eq!(class.rows("ledger.csv").len(), 3);
     }
 }
@@ -302,6 +301,5 @@ fn a_rebased_commit_is_late_only_if_the_instructor_says_so() {
     let question = "it was committed on time, and rebased or amended 9 days late";
     class.run_expecting_question(&args, question);
     class.append_correction(&[("student", "abell"), ("days late", "0")]);
-    class.run(&[]).unwrap();
-    assert_eq!(class.points(), ["5", ""]);
+    class.run_expecting_points(&[], &["5", ""]);
 }
