@@ -8,6 +8,7 @@ mod capture;
 pub(crate) mod checkers;
 pub(crate) mod client_requests;
 pub(crate) mod command_log;
+mod focus;
 pub(crate) mod handling;
 pub(crate) mod service_analysis;
 pub(crate) mod trace;

@@ -10,7 +10,6 @@ mod rpc_table;
 mod script;
 
 use crate::analysis::inference::Analysis;
-use crate::analysis::raft_rpc::RpcKind;
 use crate::event_history::event::{Anchor, Event};
 use crate::event_history::trace_table::TraceTable;
 use crate::explain::client_requests;
@@ -88,16 +87,9 @@ fn escape_html(text: &str) -> String {
 
 /// Returns the time of the operation or command event that is the failure's focus, if there is one.
 fn focus_time(analysis: &Analysis<'_>) -> Option<Duration> {
-    match analysis.focus? {
-        Focus::Operation(id) => {
-            let operation = analysis.operations.iter().find(|entry| entry.id == id)?;
-            Some(operation.call.at)
-        }
-        Focus::Mark(id) => {
-            let event = analysis.servers.marks.iter().find(|event| event.id == id)?;
-            Some(event.at)
-        }
-        Focus::Server(_) => None,
+    match analysis.focused_operation() {
+        Some(operation) => Some(operation.call.at),
+        None => Some(analysis.focused_command()?.at),
     }
 }
 
@@ -105,21 +97,20 @@ fn focus_time(analysis: &Analysis<'_>) -> Option<Duration> {
 /// deliver, returns the number of that InstallSnapshot RPC.
 fn find_undelivered_snapshot(analysis: &Analysis<'_>) -> Option<usize> {
     let events = &analysis.servers;
-    let applies = || events.marks.iter().filter(|event| event.is_applied());
-    let failure = applies().find(|event| analysis.focus == Some(Focus::Mark(event.id)))?;
+    let applies = events.marks.iter().filter(|event| event.is_applied());
+    let failure = analysis.focused_command().filter(|e| e.is_applied())?;
     let snapshots = events
         .snapshot_transfers
         .iter()
         .filter(|event| event.is_delivered);
-    let (_, delivered_at, delivered_index) = applies()
+    let (_, delivered_at, delivered_index) = applies
         .map(|event| (event.server, event.at, event.index))
         .chain(snapshots.map(|event| (event.server, event.at, event.index as u64)))
         .filter(|(server, at, _)| *server == failure.server && *at < failure.at)
         .max()
         .unwrap_or_default();
     let rpc = analysis.rpcs.iter().rfind(|rpc| {
-        rpc.kind == RpcKind::Snapshot
-            && rpc.to == failure.server
+        rpc.is_snapshot_for(failure.server)
             && rpc
                 .arrived
                 .is_some_and(|at| delivered_at < at && at < failure.at)

@@ -1,37 +1,28 @@
-//! Finds the operation, command or hang that a failure concerns.
+//! Cites the operation, command or hang that a failure concerns.
 
 use super::event::{Anchor, Event};
 use crate::analysis::citation::Citation;
 use crate::analysis::inference::Analysis;
-use record::{ClusterEvents, CommandEvent, Focus, HistoryEntry};
+use record::{ClusterEvents, CommandEvent};
 use std::collections::HashSet;
 use std::time::Duration;
 
 /// The maximum number of other events at the same index that are shown for a wrong command.
 const MAX_EVENTS_AT_SAME_INDEX: usize = 4;
 
-/// Returns the operation that the failure concerns, if there is one.
-pub(super) fn focused_operation<'a>(analysis: &Analysis<'a>) -> Option<&'a HistoryEntry> {
-    let mut operations = analysis.recording.operations.iter();
-    operations.find(|operation| analysis.focus == Some(Focus::Operation(operation.id)))
-}
-
 /// Cites what the test objected to. The last citation is the failure itself, and the others are
 /// what it contradicts.
 pub(super) fn cite_failure(analysis: &Analysis<'_>) -> Vec<Citation> {
-    if let Some(Focus::Mark(id)) = analysis.focus {
-        return cite_command(&analysis.servers, id);
+    if let Some(command) = analysis.focused_command() {
+        return cite_command(&analysis.servers, command);
     }
-    Vec::from_iter(focused_operation(analysis).map(Citation::of_operation))
+    Vec::from_iter(analysis.focused_operation().map(Citation::of_operation))
 }
 
-/// Cites the start or apply with this `id`, and the same server's previous event of that kind.
+/// Cites the start or apply `focus`, and the same server's previous event of that kind.
 /// For each command at the same index, it also cites the first start and the first apply.
-fn cite_command(servers: &ClusterEvents, id: u64) -> Vec<Citation> {
-    let Some(focus) = servers.marks.iter().find(|event| event.id == id) else {
-        return Vec::new();
-    };
-    let earlier = || servers.marks.iter().filter(|event| event.id < id);
+fn cite_command(servers: &ClusterEvents, focus: &CommandEvent) -> Vec<Citation> {
+    let earlier = || servers.marks.iter().filter(|event| event.id < focus.id);
     let mut seen = HashSet::new();
     let mut related: Vec<&CommandEvent> = earlier()
         .filter(|event| event.index == focus.index)

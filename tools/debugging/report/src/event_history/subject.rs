@@ -47,8 +47,8 @@ impl Subject {
         };
         let end = analysis.end;
         match analysis.focus {
-            Some(Focus::Mark(id)) => {
-                let command = analysis.servers.marks.iter().find(|event| event.id == id)?;
+            Some(Focus::Mark(_)) => {
+                let command = analysis.focused_command()?;
                 Some(since_last_delivery(command.server, command.at, command.at))
             }
             // The last delivery may be the violation itself.

@@ -17,10 +17,8 @@ pub(super) fn ended_before_failed_wait(
     analysis: &ServiceAnalysis<'_, '_>,
     finding: &Diagnosis,
 ) -> bool {
-    let mut operations = analysis.operations.iter();
-    let failed =
-        operations.find(|operation| analysis.focus == Some(Focus::Operation(operation.id)));
-    failed
+    analysis
+        .focused_operation()
         .zip(finding.ended_at())
         .is_some_and(|(failed, ended_at)| ended_at + MAX_RECOVERY_TIME < failed.call.at)
 }

@@ -250,13 +250,11 @@ pub(super) fn build_lanes<'a>(
 /// Returns the lane that gets an item for the failure, or `None` if the focus is already an item.
 /// If the focus is unknown, the item is put on a lane called "test".
 fn failure_item_lane(analysis: &Analysis<'_>) -> Option<LaneKey> {
-    let cluster = &analysis.servers;
+    let server_count = analysis.servers.count;
     match analysis.focus {
-        Some(Focus::Operation(id)) if analysis.operations.iter().any(|entry| entry.id == id) => {
-            None
-        }
-        Some(Focus::Mark(id)) if cluster.marks.iter().any(|event| event.id == id) => None,
-        Some(Focus::Server(server)) if server < cluster.count => Some(LaneKey::for_server(server)),
+        Some(Focus::Operation(_)) if analysis.focused_operation().is_some() => None,
+        Some(Focus::Mark(_)) if analysis.focused_command().is_some() => None,
+        Some(Focus::Server(server)) if server < server_count => Some(LaneKey::for_server(server)),
         _ => Some(LaneKey::new(LaneKind::Client, "test")),
     }
 }
