@@ -253,7 +253,7 @@ fn event_json(event: &Event) -> Value {
             let message_key = 2 * number + usize::from(is_reply);
             json!({ "kind": "rpc", "of": message_key })
         }
-        Anchor::Partition | Anchor::Cluster => json!({ "kind": "groups" }),
+        Anchor::Cluster => json!({ "kind": "groups" }),
         Anchor::Network => json!({ "kind": "mode" }),
     };
     json!({

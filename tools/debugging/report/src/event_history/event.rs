@@ -22,8 +22,6 @@ pub(crate) struct Event {
     pub(crate) is_cause: bool,
     /// The number of the RPC whose handler the event is about, if any.
     pub(super) handled_rpc: Option<usize>,
-    /// Whether the event is the arrival of a reply at the caller.
-    pub(super) is_about_caller: bool,
     /// The path of the public function whose result the event reports, if any.
     pub(super) called_function: Option<&'static str>,
     /// The backtrace of the call that the event reports, if it was recorded.
@@ -50,9 +48,7 @@ pub(crate) enum Anchor {
     Message(usize),
     /// The request or the reply of RPC `number`.
     Rpc { number: usize, is_reply: bool },
-    /// A change in which servers can reach each other.
-    Partition,
-    /// A fault or a note that concerns several servers.
+    /// A partition, or another fault or a note that concerns several servers.
     Cluster,
     /// A change in the network's reliability.
     Network,
@@ -71,7 +67,6 @@ impl Event {
             is_evidence: false,
             is_cause: false,
             handled_rpc: None,
-            is_about_caller: false,
             called_function: None,
             call_site: None,
             source_locations: Vec::new(),

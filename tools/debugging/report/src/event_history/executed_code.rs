@@ -95,17 +95,12 @@ fn event_segments(segments: &Segments, event: &Event) -> BTreeSet<usize> {
         numbers.extend(segments.following_from(arrival));
     }
     match event.anchor {
-        Anchor::Rpc {
-            number,
-            is_reply: true,
-        } => {
-            if event.is_about_caller
-                && let Some(delivery) = rpc_segment(number, Rpc::ended)
-            {
+        Anchor::Rpc { .. } if event.handled_rpc.is_some() => {}
+        Anchor::Rpc { number, is_reply } if is_reply => {
+            if let Some(delivery) = rpc_segment(number, Rpc::ended) {
                 numbers.extend(segments.following_from(delivery));
             }
         }
-        Anchor::Rpc { .. } if event.handled_rpc.is_some() => {}
         Anchor::Rpc { .. } => {
             if let Some(sending) = segments.ended_at(event.at) {
                 numbers.extend(segments.leading_to(sending));

@@ -57,7 +57,7 @@ pub(crate) fn partition_events(servers: &ClusterEvents) -> Vec<Event> {
     let changes = partition_changes(servers);
     let mut events = Vec::new();
     for (position, (at, partition)) in changes.iter().enumerate() {
-        let event = |description| Event::new(*at, Anchor::Partition, description);
+        let event = |description| Event::new(*at, Anchor::Cluster, description);
         let next_change = changes
             .get(position + 1)
             .map_or(Duration::MAX, |(next, _)| *next);
