@@ -84,16 +84,6 @@ impl<'a> AppliedLogs<'a> {
         self.is_order_verified && self.first_divergence.is_none()
     }
 
-    /// Returns when an AppendEntries first carried `command`, or `None` if no recorded one did.
-    pub(crate) fn first_sent(&self, command: &ServiceEvent) -> Option<Duration> {
-        self.sent.first_sent(command.digest)
-    }
-
-    /// Returns the highest index at which `command` was sent.
-    pub(crate) fn highest_index(&self, command: &ServiceEvent) -> Option<u64> {
-        self.sent.indexes_of(command.digest).pop()
-    }
-
     /// Iterates over the commands that `server` applied.
     pub(crate) fn commands_applied_by(
         &self,

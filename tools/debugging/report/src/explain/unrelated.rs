@@ -70,7 +70,7 @@ fn has_applied_command_since(
 ) -> bool {
     let logs = analysis.applied_logs();
     if let Some(command) = logs.commands_applied_by(server).last() {
-        return logs.first_sent(command) > Some(time);
+        return logs.sent.first_sent(command.digest) > Some(time);
     }
     let commands = || analysis.servers.marks.iter();
     let Some(applied) = commands().rfind(|event| event.server == server && event.is_applied())

@@ -68,8 +68,8 @@ impl SentLog {
         self.commands.get(&index).into_iter().flatten().copied()
     }
 
-    /// Returns when `command` was first sent.
-    pub(super) fn first_sent(&self, command: u64) -> Option<Duration> {
+    /// Returns when `command` was first sent, or `None` if no recorded RPC carried it.
+    pub(crate) fn first_sent(&self, command: u64) -> Option<Duration> {
         Some(self.copies_of(command).first()?.sent)
     }
 

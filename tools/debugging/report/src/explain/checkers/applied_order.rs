@@ -12,7 +12,7 @@ use crate::explain::trace::WriteFault;
 use record::ServiceEvent;
 use std::time::Duration;
 
-const APPLY_IN_ORDER_RULE: &str =
+pub(super) const APPLY_IN_ORDER_RULE: &str =
     "a server applies each entry once, in index order (Figure 2, All Servers)";
 
 const SNAPSHOT_COVERAGE_RULE: &str =
@@ -30,8 +30,9 @@ pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<
     } = analysis.applied_logs().first_divergence?;
     // A server that skipped a snapshot may have applied a later copy of its command.
     let may_be_later_copy = |command: &ServiceEvent| {
+        let copies = analysis.applied_logs().sent.copies_of(command.digest);
         let snapshot = analysis.last_installed_snapshot(command.server, command.at);
-        analysis.applied_logs().highest_index(command) > Some(index)
+        copies.iter().any(|copy| copy.index > index)
             && snapshot.is_some_and(|snapshot| snapshot.index >= Some(index))
     };
     if may_be_later_copy(first) || may_be_later_copy(second) {

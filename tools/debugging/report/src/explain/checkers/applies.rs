@@ -1,9 +1,10 @@
 //! A checker for the order in which a server applies entries.
 
+use super::applied_order::APPLY_IN_ORDER_RULE;
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
-use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::raft_rpc::RaftRpc;
 use record::{CommandEvent, CommandStage};
 
 /// Finds a server that applied an entry again, or that skipped a command.
@@ -44,7 +45,7 @@ fn check_apply(
     let snapshot = analysis
         .rpcs
         .iter()
-        .rfind(|rpc| rpc.kind == RpcKind::Snapshot && rpc.to == server && rpc.has_arrived_by(at));
+        .rfind(|rpc| rpc.is_snapshot_for(server) && rpc.has_arrived_by(at));
     let summary = if index <= last_applied {
         format!(
             "out-of-order apply. Server {server} applied entry {index} after entry \
@@ -56,8 +57,7 @@ fn check_apply(
     } else {
         return None;
     };
-    let rule = "a server applies each entry once, in index order (Figure 2, All Servers)";
-    let diagnosis = Diagnosis::new(summary, rule)
+    let diagnosis = Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
         .with_cause(Citation::of_command(apply))
         .with_context(previous.map(Citation::of_command))
         .with_context(snapshot.map(RaftRpc::cite_reply))

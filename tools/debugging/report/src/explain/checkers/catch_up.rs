@@ -2,19 +2,14 @@
 //!
 //! Either side can cause this, so a checker blames one only if the RPCs rule out the other.
 
-use super::thresholds::{MAX_REACTION_TIME, MIN_REPEATED_REJECTIONS, MIN_REPEATED_ROUNDS};
+use super::thresholds::{
+    MAX_REACTION_TIME, MAX_REJECTION_AGE, MIN_REPEATED_REJECTIONS, MIN_REPEATED_ROUNDS,
+};
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::time::Duration;
-
-/// A follower's rejections are blamed for a failure only if the last rejected request was sent at
-/// most this long before the failure.
-const MAX_TIME_SINCE_LAST_REJECTION: Duration = Duration::from_secs(1);
-
-pub(super) const BACK_UP_RULE: &str =
-    "after a rejection, a leader decrements nextIndex and retries (Figure 2, Leaders)";
 
 /// Returns the newest leader's requests that got a reply, grouped by follower. A request is left
 /// out if its reply has a newer term.
@@ -52,7 +47,7 @@ fn rejections_until_test_end<'a>(
     let last = rejections.last()?;
     let is_stuck = rejections.len() >= MIN_REPEATED_REJECTIONS
         && first.ended? + MAX_REACTION_TIME <= last.sent
-        && analysis.end <= last.sent + MAX_TIME_SINCE_LAST_REJECTION;
+        && analysis.end <= last.sent + MAX_REJECTION_AGE;
     is_stuck.then_some(rejections)
 }
 
@@ -145,10 +140,7 @@ fn may_have_committed(
 
 /// Returns the basic diagnosis for a follower that rejected `rpc` although its log should have
 /// matched. Callers add their evidence to it.
-pub(super) fn diagnose_wrong_rejection(
-    analysis: &Analysis<'_>,
-    rpc: &RaftRpc,
-) -> Option<Diagnosis> {
+pub(super) fn diagnose_wrong_rejection(analysis: &Analysis<'_>, rpc: &RaftRpc) -> Diagnosis {
     let follower = rpc.to;
     let summary = format!(
         "wrong rejection. Server {follower} rejected AppendEntries that should \
@@ -157,15 +149,14 @@ pub(super) fn diagnose_wrong_rejection(
     let rule = "a follower rejects AppendEntries only for an older term or a mismatch at \
                 prevLogIndex (Figure 2, AppendEntries)";
     let other_vote = find_vote_for_rival(analysis, rpc);
-    let diagnosis = Diagnosis::new(summary, rule)
+    Diagnosis::new(summary, rule)
         .with_cause(rpc.cite_reply())
         .help_if(
             other_vote.is_some(),
             "accept the leader of the current term even as a candidate, and whatever votedFor is",
         )
         .help("check each condition under which the handler replies false")
-        .with_context(other_vote);
-    Some(diagnosis)
+        .with_context(other_vote)
 }
 
 /// If the receiver of `append` voted for a server other than the sender in the same term, returns
@@ -218,7 +209,7 @@ pub(super) fn find_follower_rejecting_matching_log(analysis: &Analysis<'_>) -> O
         } else {
             proof.cite_reply()
         };
-        let diagnosis = diagnose_wrong_rejection(analysis, last)?
+        let diagnosis = diagnose_wrong_rejection(analysis, last)
             .with_evidence(evidence.with_index(index))
             .note(format!(
                 "it rejected {} requests in a row",

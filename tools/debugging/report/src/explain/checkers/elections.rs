@@ -256,10 +256,7 @@ fn diagnose_if_blocking(
                     && (ended..ended + SIMULTANEOUS_SEND_WINDOW).contains(&next.sent)
             })
     };
-    if !was_blocked {
-        return None;
-    }
-    diagnose_blocking_rpc(rpc, ended)
+    was_blocked.then(|| diagnose_blocking_rpc(rpc, ended))
 }
 
 /// Finds servers that never have two RPCs in flight, although one call took long enough to matter.
@@ -283,18 +280,18 @@ pub(super) fn find_servers_without_parallel_rpcs(analysis: &Analysis<'_>) -> Opt
         }
     }
     let rpc = slow_rpc.filter(|_| receiver_changes >= MIN_REPEATED_ROUNDS)?;
-    diagnose_blocking_rpc(rpc, end_time(rpc))
+    Some(diagnose_blocking_rpc(rpc, end_time(rpc)))
 }
 
 /// Explains that the sender of `rpc` did nothing else until the call ended at `ended`.
-fn diagnose_blocking_rpc(rpc: &RaftRpc, ended: Duration) -> Option<Diagnosis> {
+fn diagnose_blocking_rpc(rpc: &RaftRpc, ended: Duration) -> Diagnosis {
     let from = rpc.from;
     let summary = format!(
         "sequential RPCs. Server {from} waited for one reply before it \
                            contacted the others."
     );
     let rule = "servers send RPCs in parallel, because a reply may never come (section 5.1)";
-    let diagnosis = Diagnosis::new(summary, rule)
+    Diagnosis::new(summary, rule)
         .with_cause(rpc.cite_request())
         .note(format!(
             "it sent nothing else while it waited for the reply, until {}",
@@ -303,8 +300,7 @@ fn diagnose_blocking_rpc(rpc: &RaftRpc, ended: Duration) -> Option<Diagnosis> {
         .help(
             "make each call on its own thread, without holding the lock, and act on each reply \
                as it arrives",
-        );
-    Some(diagnosis)
+        )
 }
 
 /// Finds a series of candidates that each received a majority of votes but never acted as leader.
@@ -626,24 +622,16 @@ fn collect_timer_events<'a>(analysis: &'a Analysis<'_>) -> Vec<TimerEvent<'a>> {
         }
     }
     // A leader's election timer does not run.
-    events.extend(
-        analysis
-            .rpcs
-            .iter()
-            .filter(|rpc| rpc.is_from_leader())
-            .filter_map(at_sender),
-    );
+    for rpc in analysis.rpcs.iter().filter(|rpc| rpc.is_from_leader()) {
+        events.extend(at_sender(rpc));
+    }
     // AppendEntries from a stale term does not reset the timer.
     let resets_timer = |rpc: &&RaftRpc| {
         rpc.kind == RpcKind::Append && (rpc.is_accepted() || analysis.is_rejected_in_same_term(rpc))
     };
-    events.extend(
-        analysis
-            .rpcs
-            .iter()
-            .filter(resets_timer)
-            .filter_map(at_receiver),
-    );
+    for rpc in analysis.rpcs.iter().filter(resets_timer) {
+        events.extend(at_receiver(rpc));
+    }
     events.sort_by_key(|event| event.at);
     events
 }

@@ -56,7 +56,7 @@ pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Opt
             );
         }
         let mut diagnosis =
-            diagnose_wrong_rejection(input, rpc)?.with_evidence(cite_required_entry(entry));
+            diagnose_wrong_rejection(input, rpc).with_evidence(cite_required_entry(entry));
         if !has_survived_restart {
             diagnosis =
                 add_possible_causes_of_lost_entry(diagnosis, input, follower, entry, answered);

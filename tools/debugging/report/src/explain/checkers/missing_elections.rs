@@ -131,7 +131,7 @@ fn may_have_had_leader_since(analysis: &Analysis<'_>, time: Duration) -> bool {
     }
     followers
         .values()
-        .any(|followers| followers.len() + 1 > analysis.servers.count / 2)
+        .any(|followers| analysis.is_majority(followers.len() + 1))
 }
 
 /// If `rpc` gave `server` a reason to reset its election timer, returns the time of that.

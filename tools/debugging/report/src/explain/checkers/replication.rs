@@ -1,9 +1,10 @@
 //! Checkers for liveness bugs that keep entries from being replicated, committed or applied.
 
-use super::catch_up::{BACK_UP_RULE, diagnose_wrong_rejection, may_have_prev_entry};
+use super::catch_up::{diagnose_wrong_rejection, may_have_prev_entry};
 use super::elections::last_request_in_term;
 use super::thresholds::{
-    MAX_HEARTBEAT_INTERVAL, MAX_REACTION_TIME, MIN_REPEATED_REJECTIONS, MIN_REPEATED_ROUNDS,
+    MAX_HEARTBEAT_INTERVAL, MAX_REACTION_TIME, MAX_REJECTION_AGE, MIN_REPEATED_REJECTIONS,
+    MIN_REPEATED_ROUNDS,
 };
 use crate::analysis::citation::{CitableRpc, Citation, Entry, RpcStage};
 use crate::analysis::diagnosis::Diagnosis;
@@ -15,41 +16,30 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Repeated rejections explain a failure only if the last one came within this time before it.
-const MAX_TIME_SINCE_REJECTIONS: Duration = Duration::from_secs(1);
-
 /// Backing up one entry at a time is harmless if it takes less time than this.
 const MIN_SLOW_BACKTRACKING_TIME: Duration = Duration::from_secs(2);
 
 /// How long the lab's tests wait for agreement on a command.
 const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A rejected AppendEntries RPC and its `prevLogIndex`.
-#[derive(Clone, Copy)]
-struct Rejection<'a> {
-    rpc: &'a RaftRpc,
-    prev_index: u64,
-}
+const BACK_UP_RULE: &str =
+    "after a rejection, a leader decrements nextIndex and retries (Figure 2, Leaders)";
 
 /// Returns each long streak of AppendEntries RPCs from one leader that one follower rejected.
-fn rejection_streaks<'a>(analysis: &'a Analysis<'_>) -> impl Iterator<Item = Vec<Rejection<'a>>> {
-    let mut open_streaks: BTreeMap<(usize, usize), Vec<Rejection<'_>>> = BTreeMap::new();
+fn rejection_streaks<'a>(analysis: &'a Analysis<'_>) -> impl Iterator<Item = Vec<&'a RaftRpc>> {
+    let mut open_streaks: BTreeMap<(usize, usize), Vec<&RaftRpc>> = BTreeMap::new();
     let mut ended_streaks = Vec::new();
-    for rpc in analysis
-        .rpcs
-        .iter()
-        .filter(|rpc| rpc.has_reply && rpc.kind == RpcKind::Append)
-    {
-        let Some(prev_index) = rpc.index else {
+    for rpc in &analysis.rpcs {
+        if !rpc.has_reply || rpc.kind != RpcKind::Append || rpc.index.is_none() {
             continue;
-        };
+        }
         let streak = open_streaks.entry((rpc.from, rpc.to)).or_default();
         let is_rejected = analysis.is_rejected_in_same_term(rpc);
-        if !is_rejected || streak.last().is_some_and(|last| last.rpc.term != rpc.term) {
+        if !is_rejected || streak.last().is_some_and(|last| last.term != rpc.term) {
             ended_streaks.push(std::mem::take(streak));
         }
         if is_rejected {
-            streak.push(Rejection { rpc, prev_index });
+            streak.push(rpc);
         }
     }
     let streaks = ended_streaks.into_iter().chain(open_streaks.into_values());
@@ -117,7 +107,7 @@ fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Opti
     let last_sent = stuck.last()?.sent;
     if rejection_count < MIN_REPEATED_ROUNDS
         || last_sent < reply_received + MAX_REACTION_TIME
-        || last_sent + MAX_TIME_SINCE_REJECTIONS < analysis.end
+        || last_sent + MAX_REJECTION_AGE < analysis.end
         || analysis.find_proof_of_prev_entry(first).is_some()
         || may_have_prev_entry(analysis, first)
     {
@@ -143,19 +133,17 @@ fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Opti
 pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     rejection_streaks(analysis).find_map(|streak| {
         let repeats = streak
-            .chunk_by(|one, next| one.prev_index == next.prev_index)
+            .chunk_by(|one, next| one.index == next.index)
             .next_back()?;
-        let Rejection {
-            rpc: first,
-            prev_index,
-        } = repeats[0];
-        let last = repeats.last()?.rpc;
-        let first_reply_received = repeats.iter().filter_map(|repeat| repeat.rpc.ended).min()?;
+        let first = repeats[0];
+        let last = *repeats.last()?;
+        let prev_index = first.index?;
+        let first_reply_received = repeats.iter().filter_map(|repeat| repeat.ended).min()?;
         let is_prev_entry_known = prev_index == 0 || last.index_term.is_some();
         if repeats.len() < MIN_REPEATED_REJECTIONS
             || !is_prev_entry_known
             || last.sent < first_reply_received + MAX_REACTION_TIME
-            || last.sent + MAX_TIME_SINCE_REJECTIONS < analysis.end
+            || last.sent + MAX_REJECTION_AGE < analysis.end
         {
             return None;
         }
@@ -185,7 +173,7 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
             return Some(diagnosis);
         }
         if prev_index == 0 && !analysis.knows_committed(to, 1, last.sent) {
-            let diagnosis = diagnose_wrong_rejection(analysis, first)?
+            let diagnosis = diagnose_wrong_rejection(analysis, first)
                 .note(repetitions)
                 .help("every log matches at prevLogIndex 0, so set success to true there");
             return Some(diagnosis);
@@ -262,18 +250,12 @@ pub(super) fn find_slow_log_backtracking(analysis: &Analysis<'_>) -> Option<Diag
     rejection_streaks(analysis).find_map(|mut streak| {
         let rejection_count = streak.len();
         // The leader repeats a request if its reply is late or lost.
-        streak.dedup_by_key(|rejection| rejection.prev_index);
+        streak.dedup_by_key(|rejection| rejection.index);
         let single_steps = streak
-            .chunk_by(|one, next| one.prev_index == next.prev_index + 1)
+            .chunk_by(|one, next| one.index == next.index.map(|index| index + 1))
             .max_by_key(|steps| steps.len())?;
-        let &Rejection {
-            rpc: first,
-            prev_index: first_index,
-        } = single_steps.first()?;
-        let &Rejection {
-            rpc: last,
-            prev_index: last_index,
-        } = single_steps.last()?;
+        let first = *single_steps.first()?;
+        let last = *single_steps.last()?;
         if single_steps.len() < MIN_REPEATED_REJECTIONS
             || last.sent < first.sent + MIN_SLOW_BACKTRACKING_TIME
             || last.sent + AGREEMENT_TIMEOUT < analysis.end
@@ -282,13 +264,15 @@ pub(super) fn find_slow_log_backtracking(analysis: &Analysis<'_>) -> Option<Diag
             return None;
         }
         let from = first.from;
+        let first_index = first.index?;
+        let last_index = last.index?;
         let summary = format!(
             "slow backtracking. Leader {from} backed up by only one entry per \
                                rejection."
         );
         let rule = "a rejection can tell the leader how far to back up (end of section 5.3)";
         let diagnosis = Diagnosis::new(summary, rule)
-            .with_cause(single_steps[1].rpc.cite_request())
+            .with_cause(single_steps[1].cite_request())
             .with_evidence(last.cite_reply())
             .note(format!(
                 "{rejection_count} requests in a row were rejected, from index {first_index} down \
@@ -497,9 +481,8 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
         }
     });
     // Entries in a snapshot are not applied one by one.
-    let delivers_entry_in_snapshot = |rpc: &RaftRpc| {
-        rpc.kind == RpcKind::Snapshot && rpc.to == server && rpc.index >= Some(index)
-    };
+    let delivers_entry_in_snapshot =
+        |rpc: &RaftRpc| rpc.is_snapshot_for(server) && rpc.index >= Some(index);
     if !is_active_later
         || analysis.rpcs.iter().any(delivers_entry_in_snapshot)
         || applies().any(|apply| find_mismatched_start(analysis, apply).is_some())

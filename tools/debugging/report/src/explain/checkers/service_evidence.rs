@@ -85,10 +85,9 @@ impl ServiceAnalysis<'_, '_> {
         let started = self.incarnation_start_time(handler.server, handler.arrived);
         let logs = self.applied_logs();
         logs.commands_applied_by(handler.server).any(|command| {
+            let first_sent = logs.sent.first_sent(command.digest);
             (handler.arrived..=handler.answered).contains(&command.at)
-                && logs
-                    .first_sent(command)
-                    .is_some_and(|at| Some(at) < started)
+                && first_sent.is_some_and(|at| Some(at) < started)
         })
     }
 }

@@ -9,6 +9,10 @@ pub(super) const MIN_REPEATED_RPCS: usize = 20;
 /// stuck. Some tests wait only two seconds, in which a leader sends fewer than 20 heartbeats.
 pub(super) const MIN_REPEATED_REJECTIONS: usize = 10;
 
+/// A follower's rejections are blamed for a failure only if the last rejected request was sent at
+/// most this long before the failure.
+pub(super) const MAX_REJECTION_AGE: Duration = Duration::from_secs(1);
+
 /// How many consecutive elections or heartbeats must have the same problem to report a bug. Fewer
 /// could be bad luck.
 pub(super) const MIN_REPEATED_ROUNDS: usize = 6;

@@ -117,12 +117,6 @@ struct ClerkReaction<'a> {
     has_returned: bool,
 }
 
-impl ClerkReaction<'_> {
-    fn is_for_write(&self) -> bool {
-        self.operation.call.what.written_value().is_some()
-    }
-}
-
 /// The field values that appear only in successful replies, and those that appear only in
 /// rejections.
 struct StatusMarkers<'a> {
@@ -197,7 +191,8 @@ pub(super) fn classify_replies(
     operations: &[HistoryEntry],
 ) {
     let reactions = collect_reactions(requests, replies, operations);
-    let (writes, gets): (Vec<_>, Vec<_>) = reactions.iter().partition(|r| r.is_for_write());
+    let is_for_write = |r: &&ClerkReaction<'_>| r.operation.call.what.written_value().is_some();
+    let (writes, gets): (Vec<_>, Vec<_>) = reactions.iter().partition(is_for_write);
     let markers = StatusMarkers::learn(&writes, BTreeSet::new())
         .or_else(|| StatusMarkers::learn(&writes, find_status_code_paths(&writes)));
     if let Some(markers) = markers {
