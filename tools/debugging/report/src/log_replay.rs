@@ -95,7 +95,7 @@ pub(crate) fn replay_logs<'a>(
             .push("The log indexes in RPCs differ from those that start() returned".to_string());
     }
     ReplayedLogs {
-        entries: replay.entry_table.into_entries(),
+        entries: replay.entry_table.entries,
         changes: replay.changes,
         progress: replay.progress.changes,
         warnings,
@@ -174,8 +174,8 @@ impl<'a> LogReplay<'a> {
         let old_summary = log.summary();
         log.start_tracking_changes();
         change(self, &mut log);
-        if let Some(index) = log.take_lost_index() {
-            let first_lost = self.losses.entry((server, log.start_count()));
+        if let Some(index) = log.lost_index.take() {
+            let first_lost = self.losses.entry((server, log.start_count));
             let first_lost = first_lost.or_insert(index);
             *first_lost = index.min(*first_lost);
         }
@@ -184,7 +184,7 @@ impl<'a> LogReplay<'a> {
             self.changes.push(LogChange {
                 at_micros: at.as_micros() as u64,
                 server,
-                kept_entries: log.unchanged_len(),
+                kept_entries: log.unchanged_len,
                 new_entries: log.changed_entries().to_vec(),
                 summary,
             });
@@ -221,7 +221,7 @@ impl<'a> LogReplay<'a> {
         match event.kind {
             ServerEventKind::Crashed => {}
             ServerEventKind::Started => {
-                let next_start = (event.server, log.start_count() + 1);
+                let next_start = (event.server, log.start_count + 1);
                 log.on_restart(self.losses.get(&next_start).copied());
             }
             ServerEventKind::Command(command) => match command.step {

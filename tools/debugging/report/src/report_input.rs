@@ -28,9 +28,7 @@ impl<'a> ReportInput<'a> {
             story: history,
         }
     }
-}
 
-impl ReportInput<'_> {
     /// Whether `make play` asked for the report.
     pub(crate) fn is_for_play(&self) -> bool {
         self.run.is_some_and(|run| run.folder.is_some())

@@ -11,6 +11,9 @@ use std::time::Duration;
 /// seed, so the commands that reproduce a run must select the same build.
 pub const QUICK_CONFIG_ENV_VAR: &str = "HARNESS_QUICK_CONFIG";
 
+/// The variables that add checks to a test. Without them, the replay of a failed run could pass.
+const STRICTER_CHECK_ENV_VARS: &[&str] = &["LAB_GRADED", "LAB_STRICT"];
+
 /// The settings for one simulated run of a test.
 ///
 /// For a given binary, the seed, strategy, scenario and steps determine the run completely.
@@ -108,10 +111,9 @@ fn quick_build_make_variable() -> Option<String> {
     non_empty_env_var(QUICK_CONFIG_ENV_VAR).map(|_| "QUICK=1".to_string())
 }
 
-/// Returns the user's settings of the variables that add checks to a test. Without them, the replay
-/// of a failed run could pass.
-fn stricter_check_settings() -> impl Iterator<Item = String> {
-    ["LAB_GRADED", "LAB_STRICT"].into_iter().filter_map(|name| {
+/// Returns a shell assignment for each of the environment variables `names` that the user has set.
+fn env_settings(names: &[&str]) -> impl Iterator<Item = String> {
+    names.iter().filter_map(|name| {
         let value = non_empty_env_var(name)?;
         Some(format!("{name}={}", shell_quote(&value)))
     })
@@ -145,18 +147,14 @@ impl SimulatedRun {
         } else {
             seed_settings.into_iter().chain(other_settings).collect()
         };
-        words.extend(stricter_check_settings());
+        words.extend(env_settings(STRICTER_CHECK_ENV_VARS));
         // An instrumented binary must be rebuilt in the same way.
         if sim::is_instrumented() {
-            for name in [
+            words.extend(env_settings(&[
                 "RUSTC_WRAPPER",
                 "RUSTC_WORKSPACE_WRAPPER",
                 "CARGO_TARGET_DIR",
-            ] {
-                if let Some(value) = non_empty_env_var(name) {
-                    words.push(format!("{name}={}", shell_quote(&value)));
-                }
-            }
+            ]));
         }
         words.push(binary_command.to_string());
         words.push(format!("--exact {test}"));
@@ -176,7 +174,7 @@ impl SimulatedRun {
             return None;
         }
         let mut words = Vec::from_iter(self.steps_setting("LAB_STEPS"));
-        words.extend(stricter_check_settings());
+        words.extend(env_settings(STRICTER_CHECK_ENV_VARS));
         words.push("make debug".to_string());
         words.extend(self.strategy_setting());
         if sim::is_instrumented() {

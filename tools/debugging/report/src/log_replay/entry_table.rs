@@ -14,8 +14,8 @@ pub(super) const UNKNOWN_ENTRY: EntryId = 0;
 
 /// Assigns an ID to each distinct log entry, and accumulates the knowledge about it.
 pub(super) struct EntryTable<'a> {
-    /// The term and the command of each entry.
-    entries: Vec<(Option<u64>, &'a str)>,
+    /// The term and the command of each entry, indexed by ID.
+    pub(super) entries: Vec<(Option<u64>, &'a str)>,
     /// The entries that have appeared at each log index.
     ids_by_index: HashMap<u64, Vec<EntryId>>,
 }
@@ -26,11 +26,6 @@ impl<'a> EntryTable<'a> {
             entries: vec![(None, "")],
             ids_by_index: HashMap::new(),
         }
-    }
-
-    /// Returns the term and the command of each entry, indexed by ID.
-    pub(super) fn into_entries(self) -> Vec<(Option<u64>, &'a str)> {
-        self.entries
     }
 
     pub(super) fn entry_term(&self, id: EntryId) -> Option<u64> {

@@ -69,11 +69,9 @@ fn command_bytes(entry: &[Field]) -> Option<Vec<u8>> {
 
 /// Returns the index and the term of each entry in a request, up to the first unknown one.
 fn entry_keys(rpc: &RaftRpc) -> Vec<(u64, u64)> {
-    let Some(prev_index) = rpc.index else {
-        return Vec::new();
-    };
-    let terms = rpc.entries.iter().map_while(|entry| entry.term);
-    (prev_index + 1..).zip(terms).collect()
+    rpc.indexed_entries()
+        .map_while(|(index, entry)| Some((index, entry.term?)))
+        .collect()
 }
 
 /// Whether a server saved a snapshot while it handled InstallSnapshot. The RPC then shows what the

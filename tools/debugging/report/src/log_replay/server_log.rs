@@ -13,7 +13,7 @@ pub(super) struct ServerLog {
     /// The entries, starting with log index 1. Those that a snapshot covers are included.
     entries: Vec<EntryId>,
     /// The length of the prefix of `entries` that the current event has not changed.
-    unchanged_len: usize,
+    pub(super) unchanged_len: usize,
     /// The server may have further, unknown entries after `entries`, up to this index.
     unknown_through: u64,
     snapshot_index: u64,
@@ -25,11 +25,11 @@ pub(super) struct ServerLog {
     /// The latest term in which the server sent or answered a leader's request.
     term: Option<u64>,
     /// The number of times that the server was started.
-    start_count: usize,
+    pub(super) start_count: usize,
     /// The length of the prefix of `entries` that dates from before the last restart.
     restored_len: u64,
     /// An entry in that prefix that the current event shows to be missing.
-    lost_index: Option<u64>,
+    pub(super) lost_index: Option<u64>,
 }
 
 /// The properties of a log that the report shows, apart from the entries themselves.
@@ -81,16 +81,6 @@ impl ServerLog {
         self.entries.is_empty()
     }
 
-    pub(super) fn start_count(&self) -> usize {
-        self.start_count
-    }
-
-    /// Returns the index of an entry that did not survive the last restart, if the current event
-    /// revealed one.
-    pub(super) fn take_lost_index(&mut self) -> Option<u64> {
-        self.lost_index.take()
-    }
-
     /// Whether both logs are known to have the same entry at `index`.
     pub(super) fn shares_entry(&self, other: &ServerLog, index: u64) -> bool {
         let entry = self.entry_at(index);
@@ -100,11 +90,6 @@ impl ServerLog {
     /// Marks all entries as unchanged.
     pub(super) fn start_tracking_changes(&mut self) {
         self.unchanged_len = self.entries.len();
-    }
-
-    /// Returns the number of leading entries that are unchanged since tracking started.
-    pub(super) fn unchanged_len(&self) -> usize {
-        self.unchanged_len
     }
 
     /// Returns the entries that follow the unchanged ones.

@@ -51,23 +51,13 @@ pub(super) fn connectivity_changes(cluster: &ClusterEvents) -> Vec<(Duration, Co
     // A test changes links one at a time. Skip the intermediate states.
     for burst in times.chunk_by(|time, next| *next <= *time + SAME_EVENT_WINDOW) {
         let end = burst[burst.len() - 1];
-        let connectivity = Connectivity::new(
-            partitions::partition_at(cluster, end),
-            value_at(&blocked_links, end),
-            cluster.count,
-        );
+        let earlier = &blocked_links[..blocked_links.partition_point(|(at, _)| *at <= end)];
+        let links = earlier.last().map(|(_, links)| *links).unwrap_or_default();
+        let groups = partitions::partition_at(cluster, end);
+        let connectivity = Connectivity::new(groups, links, cluster.count);
         if changes.last().is_none_or(|(_, last)| *last != connectivity) {
             changes.push((end, connectivity));
         }
     }
     changes
-}
-
-/// Returns the value of the last change at or before `time`, or the default if there is none.
-fn value_at<T: Clone + Default>(changes: &[(Duration, T)], time: Duration) -> T {
-    let earlier = &changes[..changes.partition_point(|(at, _)| *at <= time)];
-    earlier
-        .last()
-        .map(|(_, value)| value.clone())
-        .unwrap_or_default()
 }
