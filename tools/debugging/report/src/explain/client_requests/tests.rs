@@ -134,10 +134,7 @@ fn run_with_reply<R: Serialize + DeserializeOwned>(
 }
 
 fn value(outcome: ServerAnswer) -> Option<String> {
-    match outcome {
-        ServerAnswer::Done(value) => Some(value.to_string()),
-        ServerAnswer::Rejected(_) => None,
-    }
+    as_result(outcome).ok()
 }
 
 fn as_result(outcome: ServerAnswer) -> Result<String, Option<u8>> {
