@@ -1,10 +1,11 @@
 //! A minimal web server that answers each authorized request with the page of a simulated run.
 
-use crate::request::{BadRequest, Resource, read_request};
+use crate::request::{Resource, parse_target, read_authorized_target};
 use crate::session::Session;
 use anyhow::{Error, Result};
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};
+use std::process::Stdio;
 use std::time::Duration;
 
 /// The time after which an unused connection is closed. Browsers open a connection in advance of
@@ -40,21 +41,23 @@ fn handle_connection(
     if !matches!(stream.peek(&mut [0]), Ok(1)) {
         return Ok(());
     }
-    let (page, is_update) = match read_request(&mut stream, port, secret) {
+    let target = read_authorized_target(&mut stream, port, secret);
+    // An update is requested by the page's script, which shows any error in the page.
+    let is_update = target
+        .as_ref()
+        .is_ok_and(|target| target.starts_with("update?"));
+    let run = match target.and_then(|target| parse_target(&target)) {
         Ok(Resource::Page(_)) if !session.binary.is_up_to_date() => {
             return rebuild_and_reload(stream, session);
         }
-        Ok(Resource::Page(run)) => (session.render_page(&run), false),
-        Ok(Resource::Update(run)) => (session.render_page(&run), true),
+        Ok(Resource::Page(run) | Resource::Update(run)) => run,
         Ok(Resource::BuildId) => {
             let id = session.binary.source_stamp();
             return send_response(stream, "200 OK", PLAIN_TEXT, &id);
         }
-        Err(BadRequest { error, is_update }) => {
-            return send_error(stream, "400 Bad Request", &error, is_update);
-        }
+        Err(error) => return send_error(stream, "400 Bad Request", &error, is_update),
     };
-    match page {
+    match session.render_page(&run) {
         Ok(page) => send_response(stream, "200 OK", HTML, &page),
         Err(error) => send_error(stream, "500 Internal Server Error", &error, is_update),
     }
@@ -109,7 +112,7 @@ fn rebuild_and_reload(mut stream: TcpStream, session: &Session) -> Result<()> {
     write!(stream, "{}", include_str!("building.html"))?;
     stream.flush()?;
     let source_stamp = session.binary.source_stamp();
-    match session.binary.build() {
+    match session.binary.build(Stdio::piped()) {
         Ok(_) => write!(stream, "<script>location.reload()</script></html>")?,
         Err(error) => write!(
             stream,
@@ -137,13 +140,14 @@ fn error_page(error: &Error) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::session::SessionMode;
     use std::io::Read;
 
     #[test]
     fn progress_page_is_served_while_the_code_is_built() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
-        let session = Session::for_idle_cluster("raft", "play_2").unwrap();
+        let session = Session::new("raft", "play_2", SessionMode::IdleCluster).unwrap();
         std::thread::spawn(move || serve(&listener, "secret", &session));
         let fetch_page = || {
             let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();

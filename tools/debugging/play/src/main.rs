@@ -19,7 +19,7 @@ use clap::Parser;
 use cluster::Steps;
 use hunt::Scenario;
 use lab::{Lab, LabPart};
-use session::{RunParameters, Session};
+use session::{RunParameters, Session, SessionMode};
 use std::io::Write;
 use std::net::{Ipv4Addr, TcpListener};
 use std::process::{Command, Stdio};
@@ -72,7 +72,7 @@ fn build_and_serve(arguments: Arguments) -> Result<()> {
     );
     let steps = initial_steps(&arguments)?;
     let session = create_session(&arguments)?;
-    session.binary.build_with_terminal_output()?;
+    session.binary.build(Stdio::inherit())?;
 
     let listener = bind_listener(arguments.port)?;
     let port = listener.local_addr()?.port();
@@ -107,7 +107,11 @@ fn create_session(arguments: &Arguments) -> Result<Session> {
     let part: LabPart = lab.parse().with_context(|| format!("LAB={lab}"))?;
     let package = part.lab().package();
     if let Some(scenario) = &arguments.scenario {
-        return Session::for_hunt_trial(package, format!("LAB={lab}"), scenario.clone());
+        let mode = SessionMode::HuntTrial {
+            lab_argument: format!("LAB={lab}"),
+            scenario: scenario.clone(),
+        };
+        return Session::new(package, &format!("hunt_{package}"), mode);
     }
     let test = match (part.lab(), part) {
         (_, LabPart::Lab2D) => "play_2d",
@@ -115,7 +119,7 @@ fn create_session(arguments: &Arguments) -> Result<Session> {
         (_, LabPart::Lab3A) => "play_3a",
         _ => "play_3b",
     };
-    Session::for_idle_cluster(package, test)
+    Session::new(package, test, SessionMode::IdleCluster)
 }
 
 fn bind_listener(port: Option<u16>) -> Result<TcpListener> {

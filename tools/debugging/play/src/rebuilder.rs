@@ -47,18 +47,6 @@ impl Rebuilder {
         }
     }
 
-    /// Builds the binary if it is out of date, and lets the compiler print to the terminal.
-    pub fn build_with_terminal_output(&self) -> Result<()> {
-        self.build_if_outdated(Stdio::inherit())?;
-        Ok(())
-    }
-
-    /// Builds the binary if it is out of date, and returns its path. If the build fails, the error
-    /// contains the compiler's output.
-    pub fn build(&self) -> Result<PathBuf> {
-        self.build_if_outdated(Stdio::piped())
-    }
-
     /// Returns whether the binary was built from the current sources. Returns false while a build
     /// is in progress.
     pub fn is_up_to_date(&self) -> bool {
@@ -77,7 +65,9 @@ impl Rebuilder {
         hasher.finish().to_string()
     }
 
-    fn build_if_outdated(&self, compiler_output: Stdio) -> Result<PathBuf> {
+    /// Builds the binary if it is out of date, and returns its path. If the build fails and
+    /// `compiler_output` is piped, the error contains that output.
+    pub fn build(&self, compiler_output: Stdio) -> Result<PathBuf> {
         let mut last_build = self.lock_last_build();
         let sources = SourceVersions::read(&self.workspace_root);
         if let Some(build) = &*last_build

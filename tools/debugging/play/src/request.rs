@@ -5,7 +5,7 @@
 //! checked as well, so that other web pages in the same browser cannot make requests.
 
 use crate::session::RunParameters;
-use anyhow::{Context, Error, Result, bail, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use httparse::Request;
 use std::io::Read;
 use std::net::TcpStream;
@@ -29,33 +29,12 @@ pub enum Resource {
     BuildId,
 }
 
-/// A request that was rejected.
-pub struct BadRequest {
-    pub error: Error,
-    /// Whether the request came from the page's script, which shows the error in the page.
-    pub is_update: bool,
-}
-
-/// Reads a request up to the end of its headers, and returns what it asks for.
+/// Reads a request up to the end of its headers, and returns the part of its URL after the secret
+/// token.
 ///
 /// # Errors
 /// Fails if the request is malformed, too long or not authorized, or if it arrives too slowly.
-pub fn read_request(
-    stream: &mut TcpStream,
-    port: u16,
-    secret: &str,
-) -> Result<Resource, BadRequest> {
-    let target = read_authorized_target(stream, port, secret);
-    let is_update = target
-        .as_ref()
-        .is_ok_and(|target| target.starts_with("update?"));
-    target
-        .and_then(|target| parse_target(&target))
-        .map_err(|error| BadRequest { error, is_update })
-}
-
-/// Reads and authorizes a request, and returns the part of its URL after the secret token.
-fn read_authorized_target(stream: &mut TcpStream, port: u16, secret: &str) -> Result<String> {
+pub fn read_authorized_target(stream: &mut TcpStream, port: u16, secret: &str) -> Result<String> {
     let mut received = Vec::new();
     let deadline = Instant::now() + REQUEST_TIMEOUT;
     loop {
@@ -122,7 +101,8 @@ fn strip_secret(request: &Request<'_, '_>, secret: &str) -> Result<String> {
     Ok(target.to_string())
 }
 
-fn parse_target(target: &str) -> Result<Resource> {
+/// Returns what a request asks for, given the part of its URL after the secret token.
+pub fn parse_target(target: &str) -> Result<Resource> {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     Ok(match path {
         "" => Resource::Page(parse_run(query)?),

@@ -10,7 +10,7 @@ use lab::LabPart;
 use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -74,7 +74,7 @@ struct Learned {
 }
 
 /// What the cluster does during a run, in addition to performing the steps that the user adds.
-enum SessionMode {
+pub enum SessionMode {
     /// The cluster has no workload, and performs only the user's steps.
     IdleCluster,
     /// One of the lab's tests runs as written.
@@ -88,18 +88,27 @@ enum SessionMode {
 }
 
 impl Session {
-    /// Creates a session in which the cluster does nothing but perform the user's steps. `test` is
-    /// `play_2`, `play_2d`, `play_3a` or `play_3b`.
-    pub fn for_idle_cluster(lab_package: &'static str, test: &str) -> Result<Session> {
-        Ok(Session {
-            binary: Rebuilder::new(BuildTarget::CargoTest {
+    /// Creates a session that simulates `test`, and chooses the binary that has it.
+    pub fn new(lab_package: &'static str, test: &str, mode: SessionMode) -> Result<Session> {
+        let target = match mode {
+            SessionMode::IdleCluster => BuildTarget::CargoTest {
                 package: format!("hunt-{lab_package}"),
                 name: "play",
-            })?,
+            },
+            SessionMode::LabTest => BuildTarget::CargoTest {
+                package: lab_package.to_string(),
+                name: "test_test",
+            },
+            SessionMode::HuntTrial { .. } => BuildTarget::Hunt {
+                package: lab_package,
+            },
+        };
+        Ok(Session {
+            binary: Rebuilder::new(target)?,
             lab_package,
             test: test.to_string(),
+            mode,
             learned: Mutex::default(),
-            mode: SessionMode::IdleCluster,
         })
     }
 
@@ -118,38 +127,7 @@ impl Session {
                  To list the tests, run `cargo test -p raft -p kvraft -- --list`."
             );
         };
-        let lab_package = part.lab().package();
-        Ok(Session {
-            binary: Rebuilder::new(BuildTarget::CargoTest {
-                package: lab_package.to_string(),
-                name: "test_test",
-            })?,
-            lab_package,
-            test: test.to_string(),
-            learned: Mutex::default(),
-            mode: SessionMode::LabTest,
-        })
-    }
-
-    /// Creates a session for a scenario that `make hunt` printed. `lab_argument` selects the lab,
-    /// as in "LAB=3B".
-    pub fn for_hunt_trial(
-        lab_package: &'static str,
-        lab_argument: String,
-        scenario: Scenario,
-    ) -> Result<Session> {
-        Ok(Session {
-            binary: Rebuilder::new(BuildTarget::Hunt {
-                package: lab_package,
-            })?,
-            lab_package,
-            test: format!("hunt_{lab_package}"),
-            learned: Mutex::default(),
-            mode: SessionMode::HuntTrial {
-                lab_argument,
-                scenario,
-            },
-        })
+        Session::new(part.lab().package(), test, SessionMode::LabTest)
     }
 
     /// Simulates a run, and returns the HTML of its report with the controls added.
@@ -173,7 +151,7 @@ impl Session {
         }
         let mut learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
         if learned.source_stamp != source_stamp {
-            self.binary.build()?;
+            self.binary.build(Stdio::piped())?;
             let folder = tempfile::tempdir()?;
             let run = RunParameters {
                 seed: 1,
@@ -206,7 +184,7 @@ impl Session {
 
     /// Simulates a run, and returns the HTML of its report whether it passed or failed.
     fn simulate(&self, run: &RunParameters, report_folder: &Path) -> Result<String> {
-        let mut command = Command::new(self.binary.build()?);
+        let mut command = Command::new(self.binary.build(Stdio::piped())?);
         // Cargo would set this variable. The report's replay command takes the package from it.
         command.env("CARGO_PKG_NAME", self.binary.package());
         let test_run = TestRun {
