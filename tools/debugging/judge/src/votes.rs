@@ -36,7 +36,7 @@ pub struct RivalRequest {
 impl VoteFormat {
     pub(crate) fn new(reader: VoteReader, assumptions: Vec<Assumption>) -> VoteFormat {
         VoteFormat {
-            method: reader.method().to_string(),
+            method: reader.method.clone(),
             reader,
             assumptions,
         }

@@ -146,7 +146,6 @@ impl Diagnosis {
     }
 
     /// Replaces the advice to persist, because a handler in the evidence did persist.
-    #[allow(dead_code, reason = "the `judge` crate records no call sites")]
     pub(crate) fn replace_persist_help(&mut self) {
         for text in &mut self.help {
             if Some(*text) == self.persist_help {
@@ -168,14 +167,12 @@ impl Diagnosis {
     }
 
     /// Records that the bug went on, or happened again, until `time`.
-    #[allow(dead_code, reason = "the `judge` crate has no liveness checkers")]
     pub(crate) fn lasting_until(mut self, time: Duration) -> Diagnosis {
         self.last_seen = Some(time);
         self
     }
 
     /// Returns when the bug was last seen.
-    #[allow(dead_code, reason = "the `judge` crate has no liveness checkers")]
     pub(crate) fn ended_at(&self) -> Option<Duration> {
         self.last_seen.max(self.proved_at())
     }

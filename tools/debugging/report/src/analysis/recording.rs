@@ -33,7 +33,6 @@ pub struct Recording {
     /// Decodes RequestVote messages that are sent after the recording, if their format is known.
     #[allow(dead_code, reason = "only the `judge` crate reads it")]
     pub(crate) vote_reader: Option<VoteReader>,
-    #[allow(dead_code, reason = "the `judge` crate does not read it")]
     pub(crate) vote_layout: Option<record::VoteLayout>,
     /// The clients' operations, in the order in which they were invoked.
     pub(crate) operations: Vec<HistoryEntry>,

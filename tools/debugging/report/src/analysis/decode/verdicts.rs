@@ -25,7 +25,7 @@ const MIN_REPLIES_IN_FAILED_ELECTIONS: usize = 4;
 
 /// The shape of a reply, which is everything except the values of its integers. Examples are
 /// `Stored` and `ok: true`. All replies of one form are assumed to mean the same.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Form {
     /// The variants, the status codes, the flags and the empty `Option`s.
     parts: Vec<String>,
@@ -35,7 +35,7 @@ pub(super) struct Form {
     has_term: bool,
     /// Whether the reply has an integer besides the term. That integer could signal success or
     /// failure.
-    has_other_integer: bool,
+    pub(super) has_other_integer: bool,
     /// Whether some reply of this form has a nonzero integer besides the term.
     has_nonzero_integer: bool,
 }
@@ -46,16 +46,11 @@ impl Form {
         let to_form = |reply| Form::new(schema, reply, terms);
         let mut forms: Vec<Form> = replies.iter().map(to_form).collect();
         let nonzero_forms = forms.iter().filter(|form| form.has_nonzero_integer);
-        let nonzero: BTreeSet<&Vec<String>> = nonzero_forms.map(|form| &form.parts).collect();
-        let nonzero: Vec<Vec<String>> = nonzero.into_iter().cloned().collect();
+        let nonzero: BTreeSet<Vec<String>> = nonzero_forms.map(|form| form.parts.clone()).collect();
         for form in &mut forms {
             form.has_nonzero_integer = nonzero.contains(&form.parts);
         }
         forms
-    }
-
-    pub(super) fn has_other_integer(&self) -> bool {
-        self.has_other_integer
     }
 
     /// Whether the reply has nothing but the receiver's term, if even that.
@@ -72,14 +67,7 @@ impl Form {
     }
 
     fn new(schema: &Schema, message: &Message, term_slots: &[usize]) -> Form {
-        let mut form = Form {
-            parts: Vec::new(),
-            flags: Vec::new(),
-            is_enum: false,
-            has_term: false,
-            has_other_integer: false,
-            has_nonzero_integer: false,
-        };
+        let mut form = Form::default();
         for (slot, cell) in message.cells() {
             let path = &schema.slot(slot).path;
             match cell {
@@ -299,13 +287,6 @@ fn is_proven_to_accept(kind: RpcKind, form: &Form, evidence: &EvidenceByForm<'_>
     counts.must_accept_count > 0 && counts.named_flag != Some(false) && is_distinct && is_clear
 }
 
-fn evidence_for_form<'a, 'b>(
-    evidence: &'b mut EvidenceByForm<'a>,
-    form: &'a Form,
-) -> &'b mut FormEvidence {
-    evidence.entry(form).or_default()
-}
-
 /// Adds the evidence from replies to RequestVote. A reply must have granted the vote if a leader
 /// needed it for its majority. It must have denied the vote if it came from another candidate in
 /// that term.
@@ -328,14 +309,14 @@ fn collect_vote_evidence<'a>(
     let mut asked = BTreeSet::new();
     for &(rpc, form) in calls {
         if asked.insert((rpc.from, rpc.to, rpc.term)) && !led_terms.contains(&rpc.term) {
-            evidence_for_form(evidence, form).failed_election_count += 1;
+            evidence.entry(form).or_default().failed_election_count += 1;
         }
         if let Some((&since, arrived)) = candidacies.get(&(rpc.to, rpc.term)).zip(rpc.arrived)
             && since < arrived
             && rpc.from != rpc.to
             && observations.ran_without_crash(rpc.to, since, arrived)
         {
-            evidence_for_form(evidence, form).must_reject_count += 1;
+            evidence.entry(form).or_default().must_reject_count += 1;
         }
         if let Some(leader) = rpc.term.and_then(|term| observations.leaders.get(&term))
             && leader.server == rpc.from
@@ -363,7 +344,7 @@ fn collect_vote_evidence<'a>(
                 .iter()
                 .filter(|(_, form)| !has_majority_without(Some(form)))
             {
-                evidence_for_form(evidence, form).must_accept_count += 1;
+                evidence.entry(form).or_default().must_accept_count += 1;
             }
         }
     }
@@ -414,7 +395,7 @@ fn collect_append_evidence<'a>(
             && index > max_log_len
             && creator.is_some_and(|creator| creator != rpc.to)
             && !has_led();
-        let counts = evidence_for_form(evidence, form);
+        let counts = evidence.entry(form).or_default();
         counts.must_reject_count += usize::from(is_beyond_log);
         let is_current = newest_terms.get(&rpc.to) <= Some(&rpc.term);
         counts.must_accept_count += usize::from(index == 0 && is_current);
@@ -424,7 +405,7 @@ fn collect_append_evidence<'a>(
             && previous.has_reply
             && previous.ended <= Some(rpc.sent)
         {
-            let counts = evidence_for_form(evidence, previous_form);
+            let counts = evidence.entry(previous_form).or_default();
             if previous.entry_count > Some(0) && previous.last_index() == Some(index) && is_current
             {
                 counts.leader_advanced_count += 1;

@@ -86,7 +86,6 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
 
     /// Returns the entries that `server` must have persisted, in the order in which it showed that
     /// it had them.
-    #[allow(dead_code, reason = "only the `judge` crate audits persisted states")]
     pub(crate) fn entries_that_must_be_persisted(&self, server: usize) -> Vec<RequiredEntry<'a>> {
         let matched = &self.log_evidence().matched;
         let mut entries: Vec<RequiredEntry<'a>> = matched
