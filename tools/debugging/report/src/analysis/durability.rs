@@ -243,29 +243,21 @@ impl<'a, 'rpc> PromiseTracker<'a, 'rpc> {
 
     fn record_handler_circumstances(&mut self, rpc: &RaftRpc, answered: Duration) {
         let duration = answered.saturating_sub(rpc.arrived.unwrap_or(answered));
-        let has_old_term = rpc.term < self.term.map(|promise| promise.term);
-        let has_old_entries =
-            rpc.is_from_leader() && rpc.last_index() < self.entry.map(|promise| promise.index);
-        let observations = [
-            (
-                rpc.kind == RpcKind::Snapshot,
-                Circumstance::SavedBySnapshotHandler,
-            ),
-            (
-                duration > SLOW_HANDLER_THRESHOLD,
-                Circumstance::SavedBySlowHandler,
-            ),
-            (has_old_term, Circumstance::SavedByHandlerOfOldTerm),
-            (has_old_entries, Circumstance::SavedByHandlerOfOldEntries),
-            (
-                rpc.is_granted == Some(false),
-                Circumstance::SavedByRejectingHandler,
-            ),
-        ];
-        for (applies, circumstance) in observations {
-            if applies {
-                self.circumstances.insert(circumstance);
-            }
+        let flags = &mut self.circumstances;
+        if rpc.kind == RpcKind::Snapshot {
+            flags.insert(Circumstance::SavedBySnapshotHandler);
+        }
+        if duration > SLOW_HANDLER_THRESHOLD {
+            flags.insert(Circumstance::SavedBySlowHandler);
+        }
+        if rpc.term < self.term.map(|promise| promise.term) {
+            flags.insert(Circumstance::SavedByHandlerOfOldTerm);
+        }
+        if rpc.is_from_leader() && rpc.last_index() < self.entry.map(|promise| promise.index) {
+            flags.insert(Circumstance::SavedByHandlerOfOldEntries);
+        }
+        if rpc.is_granted == Some(false) {
+            flags.insert(Circumstance::SavedByRejectingHandler);
         }
     }
 

@@ -377,11 +377,10 @@ fn follows_other_request(appends: &RequestType, position: usize, rpcs: &[RaftRpc
 /// Returns the fields that could be `prevLogTerm`. Such a field is either 0, or the term with which
 /// the leader sent the entry at `prevLogIndex`.
 fn infer_prev_log_term_slots(appends: &RequestType) -> Vec<usize> {
-    let schema = &appends.schema;
-    let index = |request: &Request| appends.columns.index.read(schema, &request.message);
     let mut sent_terms = BTreeMap::new();
     for request in &appends.requests {
-        let indexes = index(request).into_iter().flat_map(|index| index + 1..);
+        let prev_index = appends.index(request);
+        let indexes = prev_index.into_iter().flat_map(|index| index + 1..);
         for (index, entry) in indexes.zip(request.entries.iter()) {
             sent_terms.insert((appends.term(request), index), entry.term);
         }
@@ -391,8 +390,8 @@ fn infer_prev_log_term_slots(appends: &RequestType) -> Vec<usize> {
         let column = FieldCandidates::without_offset([*slot]);
         let mut is_confirmed = false;
         for request in &appends.requests {
-            let (Some(index), Some(term)) = (index(request), column.read(schema, &request.message))
-            else {
+            let term = column.read(&appends.schema, &request.message);
+            let (Some(index), Some(term)) = (appends.index(request), term) else {
                 continue;
             };
             let leader_term = appends.term(request);
@@ -418,10 +417,7 @@ fn values_with_highest_sent_index(
 ) -> impl Iterator<Item = (i64, i64)> {
     let mut highest = 0;
     appends.requests.iter().filter_map(move |request| {
-        let index = appends
-            .columns
-            .index
-            .read(&appends.schema, &request.message);
+        let index = appends.index(request);
         let count = request.message.first_list_len().unwrap_or(0) as u64;
         highest = highest.max(index.map_or(0, |index| index + count) as i64);
         Some((appends.number(request, slot)?, highest))
@@ -480,14 +476,8 @@ fn infer_leader_commit_slots(
     let reaches_end = |source: &CandidateField| {
         distances(source).any(|(sent, distance)| sent > 0 && distance == 0)
     };
-    let has_index = |request: &Request| {
-        request.entries.is_empty()
-            || appends
-                .columns
-                .index
-                .read(&appends.schema, &request.message)
-                .is_some()
-    };
+    let has_index =
+        |request: &Request| request.entries.is_empty() || appends.index(request).is_some();
     // If the other arguments are known and a single slot is left, only its offset needs proof.
     let is_last_argument = appends.unidentified_slots().len() == 1
         && appends.columns.index.only_slot().is_some()

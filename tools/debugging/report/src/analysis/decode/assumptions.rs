@@ -87,41 +87,31 @@ impl RequestType {
             RpcKind::PreVote | RpcKind::Unknown => return Vec::new(),
         };
         let columns = &self.columns;
+        let mut assumptions = Vec::new();
+        let mut assume = |meaning, claim: Option<String>| {
+            assumptions.extend(claim.map(|claim| self.assumption(meaning, claim)));
+        };
         let kind = format!("the request is {}", self.kind.name());
+        assume(Meaning::Kind, self.is_inferred.then_some(kind));
+        let term = self.describe_inference(&columns.term, "term", |name| name == "term");
+        assume(Meaning::Term, term);
+        let is_index = |name: &str| is_index_name(self.kind, name);
+        let index = self.describe_inference(&columns.index, index_name, is_index);
+        assume(Meaning::Index, index);
+        let index_term =
+            self.describe_inference(&columns.index_term, index_term_name, is_index_term_name);
+        assume(Meaning::IndexTerm, index_term);
+        let commit = self.describe_inference(&columns.commit, "leaderCommit", is_commit_index_name);
+        assume(Meaning::Commit, commit);
         let has_unnamed_entry_terms = self.requests.iter().any(|request| {
             !request.entry_integers.is_empty()
                 && request.entries.iter().any(|entry| entry.term.is_some())
         });
-        let entry_terms = "an unnamed integer is each entry's term".to_string();
-        let claims = [
-            (Meaning::Kind, self.is_inferred.then_some(kind)),
-            (
-                Meaning::Term,
-                self.describe_inference(&columns.term, "term", |name| name == "term"),
-            ),
-            (
-                Meaning::Index,
-                self.describe_inference(&columns.index, index_name, |name| {
-                    is_index_name(self.kind, name)
-                }),
-            ),
-            (
-                Meaning::IndexTerm,
-                self.describe_inference(&columns.index_term, index_term_name, is_index_term_name),
-            ),
-            (
-                Meaning::Commit,
-                self.describe_inference(&columns.commit, "leaderCommit", is_commit_index_name),
-            ),
-            (
-                Meaning::EntryTerms,
-                has_unnamed_entry_terms.then_some(entry_terms),
-            ),
-        ];
-        claims
-            .into_iter()
-            .filter_map(|(meaning, claim)| Some(self.assumption(meaning, claim?)))
-            .collect()
+        if has_unnamed_entry_terms {
+            let claim = "an unnamed integer is each entry's term".to_string();
+            assume(Meaning::EntryTerms, Some(claim));
+        }
+        assumptions
     }
 
     /// Says which field is read as the paper's `argument`. Returns `None` if no field is, or if the

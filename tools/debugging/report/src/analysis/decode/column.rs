@@ -38,6 +38,10 @@ impl FieldCandidates {
         FieldCandidates::new(slots, Some(0))
     }
 
+    pub(super) fn slots(&self) -> Vec<usize> {
+        self.0.iter().map(|source| source.slot).collect()
+    }
+
     /// Returns the slot of the only candidate, or `None` unless there is exactly one.
     pub(super) fn only_slot(&self) -> Option<usize> {
         match self.0[..] {

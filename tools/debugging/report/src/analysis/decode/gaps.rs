@@ -20,6 +20,16 @@ pub(crate) struct DecodingGap {
     pub(crate) is_minor: bool,
 }
 
+impl DecodingGap {
+    fn major(problem: String, fix: Option<String>) -> DecodingGap {
+        DecodingGap {
+            problem,
+            fix,
+            is_minor: false,
+        }
+    }
+}
+
 impl fmt::Display for DecodingGap {
     /// Writes one or two sentences, without a final period.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -65,13 +75,6 @@ fn add_gaps_for_request_type(
 ) {
     let method = request_type.display_name();
     let any = |predicate: fn(&RaftRpc) -> bool| calls.iter().any(|rpc| predicate(rpc));
-    let mut add = |problem: String, fix: Option<String>| {
-        gaps.push(DecodingGap {
-            problem,
-            fix,
-            is_minor: false,
-        });
-    };
     let columns = &request_type.columns;
     let (index_name, flag_name) = match request_type.kind {
         RpcKind::Vote => ("last_log_index", "vote_granted"),
@@ -85,7 +88,8 @@ fn add_gaps_for_request_type(
                  stay off",
                 format_integer_field_names(request_type)
             );
-            return add(format!("The purpose of {method} is unknown"), Some(fix));
+            let problem = format!("The purpose of {method} is unknown");
+            return gaps.push(DecodingGap::major(problem, Some(fix)));
         }
     };
     if any(|rpc| rpc.kind == RpcKind::Unknown) {
@@ -94,25 +98,20 @@ fn add_gaps_for_request_type(
              of request its own method",
             format_integer_field_names(request_type)
         );
-        return add(
-            format!("{method} has a field that may change its meaning"),
-            Some(fix),
-        );
+        let problem = format!("{method} has a field that may change its meaning");
+        return gaps.push(DecodingGap::major(problem, Some(fix)));
     }
 
     let missing = |name: &str, column: &FieldCandidates| {
         let problem = format!("No field of {method} is known to be its `{name}`");
-        (
-            problem,
-            Some(suggest_field_name(request_type, name, column)),
-        )
+        let fix = suggest_field_name(request_type, name, column);
+        DecodingGap::major(problem, Some(fix))
     };
-    let mut found = Vec::new();
     if any(|rpc| rpc.term.is_none()) {
-        found.push(missing("term", &columns.term));
+        gaps.push(missing("term", &columns.term));
     }
     if request_type.kind == RpcKind::Vote && columns.sender.only_slot().is_none() {
-        found.push(missing("candidate_id", &columns.sender));
+        gaps.push(missing("candidate_id", &columns.sender));
     }
     // A heartbeat may omit the index, and so may the RequestVote of Lab 2A.
     let is_ambiguous = columns.index.0.len() > 1 && any(|rpc| rpc.index.is_none());
@@ -123,56 +122,47 @@ fn add_gaps_for_request_type(
                 && !matches!(rpc.numeric_field_count, Some(1 | 2))
         })
     {
-        let schema = &request_type.schema;
         let is_log_position = columns.index.0.len() == 2 && request_type.kind == RpcKind::Vote;
-        found.push(match columns.index.only_slot() {
+        gaps.push(match columns.index.only_slot() {
             Some(_) if request_type.kind == RpcKind::Snapshot && request_type.is_inferred => {
                 missing(index_name, &columns.index)
             }
             Some(slot) => {
-                let path = &schema.slot(slot).path;
-                (
-                    format!(
-                        "The run does not show whether `{path}` of {method} counts from 0 or from 1"
-                    ),
-                    None,
-                )
+                let path = &request_type.schema.slot(slot).path;
+                let problem = format!(
+                    "The run does not show whether `{path}` of {method} counts from 0 or from 1"
+                );
+                DecodingGap::major(problem, None)
             }
-            None if is_log_position => (
-                format!("The run does not show how {method} describes the candidate's log"),
-                None,
-            ),
+            None if is_log_position => {
+                let problem =
+                    format!("The run does not show how {method} describes the candidate's log");
+                DecodingGap::major(problem, None)
+            }
             None => missing(index_name, &columns.index),
         });
     }
     // These two fields can be identified only in a run that has entries and commits.
     if any(|rpc| rpc.index > Some(0) && rpc.index_term.is_none()) {
         let name = index_name.replace("index", "term");
-        found.push(missing(&name, &columns.index_term));
+        gaps.push(missing(&name, &columns.index_term));
     }
     let has_several_entries =
         request_type.kind == RpcKind::Append && any(|rpc| rpc.index > Some(1));
     if has_several_entries && any(|rpc| rpc.commit.is_none() && rpc.index.is_some()) {
-        found.push(missing("leader_commit", &columns.commit));
+        gaps.push(missing("leader_commit", &columns.commit));
     }
     if any(|rpc| {
         rpc.kind == RpcKind::Append && rpc.may_carry_entries() && rpc.entry_count.is_none()
     }) {
+        let problem = format!("The entries of {method} cannot be read");
         let fix = "The checks can read only a `Vec` of structs";
-        found.push((
-            format!("The entries of {method} cannot be read"),
-            Some(fix.to_string()),
-        ));
+        gaps.push(DecodingGap::major(problem, Some(fix.to_string())));
     }
     if any(|rpc| rpc.entries.iter().any(|entry| entry.term.is_none())) {
+        let problem = format!("The terms of the entries in {method} are unknown");
         let fix = "Give each entry a field named `term`";
-        found.push((
-            format!("The terms of the entries in {method} are unknown"),
-            Some(fix.to_string()),
-        ));
-    }
-    for (problem, fix) in found {
-        add(problem, fix);
+        gaps.push(DecodingGap::major(problem, Some(fix.to_string())));
     }
     if !flag_name.is_empty() {
         add_reply_gaps(&method, flag_name, calls, gaps);
@@ -231,7 +221,7 @@ fn format_integer_field_names(request_type: &RequestType) -> String {
 /// Returns advice to send a value in a field called `name`, as Figure 2 does. The advice lists the
 /// existing fields that may hold that value.
 fn suggest_field_name(request_type: &RequestType, name: &str, column: &FieldCandidates) -> String {
-    let mut slots: Vec<usize> = column.0.iter().map(|source| source.slot).collect();
+    let mut slots = column.slots();
     if slots.is_empty() {
         slots = request_type.unidentified_slots();
     }

@@ -54,13 +54,7 @@ fn narrow_term_candidates(snapshots: &mut RequestType, observations: &Observatio
         let term = snapshots.number(request, slot);
         term.is_none_or(|term| observations.leader_of(term as u64) == Some(request.from))
     };
-    let mut slots: Vec<usize> = snapshots
-        .columns
-        .term
-        .0
-        .iter()
-        .map(|source| source.slot)
-        .collect();
+    let mut slots = snapshots.columns.term.slots();
     slots.retain(|slot| {
         snapshots
             .requests

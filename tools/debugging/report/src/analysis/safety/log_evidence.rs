@@ -214,7 +214,7 @@ pub(super) struct LogEvidence<'a> {
 }
 
 /// Raises `maximum` to `value` if that is higher, and returns whether it was.
-pub(super) fn update_max(maximum: &mut u64, value: Option<u64>) -> bool {
+fn update_max(maximum: &mut u64, value: Option<u64>) -> bool {
     match value {
         Some(value) if value > *maximum => {
             *maximum = value;

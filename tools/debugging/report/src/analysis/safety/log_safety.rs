@@ -1,6 +1,6 @@
 //! Checkers for Raft's rules about log entries.
 
-use super::log_evidence::{CheckerInput, PrefixProofKind, RequiredEntry, update_max};
+use super::log_evidence::{CheckerInput, PrefixProofKind, RequiredEntry};
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::{Analysis, distinct_leader_requests};
@@ -331,10 +331,7 @@ impl PossibleEntries {
             && rpc.index.is_some()
             && rpc.entry_count == Some(known_count);
         if !are_all_known {
-            update_max(
-                &mut self.unknown_up_to,
-                Some(rpc.last_index().unwrap_or(u64::MAX)),
-            );
+            self.unknown_up_to = self.unknown_up_to.max(rpc.last_index().unwrap_or(u64::MAX));
         }
     }
 

@@ -55,7 +55,7 @@ impl<'a> Analysis<'a> {
     ) -> Option<&RaftRpc> {
         self.rpcs
             .iter()
-            .filter(|rpc| rpc.kind == RpcKind::Snapshot && rpc.to == server)
+            .filter(|rpc| rpc.is_snapshot_for(server))
             .filter(|rpc| rpc.answered.is_some_and(|answered| answered <= time))
             .max_by_key(|rpc| rpc.answered)
     }

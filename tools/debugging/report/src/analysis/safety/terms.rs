@@ -88,8 +88,7 @@ fn diagnose_term_regression(
     }
     let summary = format!("stale term. Server {server} accepted {request} from an older term.");
     let stale_snapshot = analysis.rpcs.iter().rfind(|other| {
-        other.kind == RpcKind::Snapshot
-            && other.to == server
+        other.is_snapshot_for(server)
             && other.term <= Some(term)
             && other.arrived > Some(newer.latest)
             && other
