@@ -40,7 +40,6 @@
 //! | `piece` | The request carries only one chunk of a snapshot. |
 //! | `truncated` | Only the first entry was recorded. |
 //! | `bare` | The request has only a term, a leader and a commit index, and its reply only a term. |
-//! | `short` | The request consists of just two integers. |
 //!
 //! A `?` in place of an entry's term means that the field was not recognized.
 
@@ -255,7 +254,6 @@ fn parse_rpc(sent: Duration, words: &[&str]) -> RaftRpc {
                 rpc.entry_count = None;
                 rpc.is_granted = None;
             }
-            _ if option == "short" => rpc.numeric_field_count = Some(2),
             _ => {
                 rpc.has_reply = option != "lost";
                 rpc.is_granted = Some(option != "no");

@@ -13,7 +13,7 @@ use crate::analysis::safety::log_evidence::CheckerInput;
 use crate::analysis::safety::raft_model::{InjectedBug, run_model};
 use crate::analysis::test_fixtures::recording_from_script;
 use labgob::Bytes;
-use labrpc::{Outlines, Step};
+use labrpc::Step;
 use record::{RecordedRpcs, Sender};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -24,22 +24,19 @@ const SEED_COUNT: u64 = 300;
 fn record_in_format(truth: &Recording, format: impl Fn(&RaftRpc) -> EncodedRpc) -> RecordedRpcs {
     let mut recorded = RecordedRpcs::default();
     for rpc in &truth.rpcs {
-        let EncodedRpc {
-            method,
-            outlines,
-            args,
-            reply,
-        } = format(rpc);
-        recorded.register_outlines(method, outlines);
+        let encoded = format(rpc);
+        let method = encoded.method;
+        recorded.register_outlines(method, encoded.outlines);
         let sender = match rpc.sender_incarnation {
             Some(_) => Sender::Server(rpc.from),
             None => Sender::Crashed(rpc.from),
         };
         recorded.register_endpoint("end", sender);
-        let id = recorded.record_request(rpc.sent, "end", Some(rpc.to), method, &args, None);
+        let id =
+            recorded.record_request(rpc.sent, "end", Some(rpc.to), method, &encoded.args, None);
         let steps = [
             (rpc.arrived, Step::Arrives),
-            (rpc.answered, Step::Answers(&reply)),
+            (rpc.answered, Step::Answers(&encoded.reply)),
             (rpc.ended, Step::Ends(rpc.has_reply)),
         ];
         for (time, step) in steps {
@@ -117,18 +114,9 @@ fn every_value_in_every_format_is_read_correctly_or_unknown() {
         // Reading everything as unknown would pass the check above.
         println!("{name}: {known} of {total} values are known");
         // The model's `get_state()` lags and misses many terms, so little can be inferred from it.
-        let min_percent = if [
-            "own names",
-            "one method",
-            "envelope",
-            "flag and hint",
-            "terse",
-        ]
-        .contains(&name)
-        {
-            50
-        } else {
-            90
+        let min_percent = match name {
+            "own names" | "one method" | "envelope" | "flag and hint" | "terse" => 50,
+            _ => 90,
         };
         if 100 * known < min_percent * total {
             problems.push(format!("{name}: only {known} of {total} values are known"));
@@ -230,23 +218,6 @@ fn vote_index_is_unknown_until_an_election_shows_its_base() {
     assert!(later.gaps.is_empty(), "{:?}", later.gaps);
 }
 
-/// Returns a wire format that encodes every RPC as the same request to `method`, with an empty
-/// reply.
-fn constant_format<A: Serialize + Deserialize<'static>>(
-    method: &'static str,
-    args: &A,
-) -> impl Fn(&RaftRpc) -> EncodedRpc {
-    move |_| EncodedRpc {
-        method,
-        outlines: Outlines {
-            args: labgob::outline::<A>,
-            reply: labgob::outline::<()>,
-        },
-        args: labgob::encode(args).unwrap(),
-        reply: labgob::encode(&()).unwrap(),
-    }
-}
-
 #[test]
 fn optional_pair_is_read_in_a_run_with_only_one_entry() {
     #[derive(Serialize, Deserialize)]
@@ -266,7 +237,7 @@ fn optional_pair_is_read_in_a_run_with_only_one_entry() {
                 prev: (rpc.index == Some(1)).then_some(first_entry),
                 entries: vec![(term, "a".to_string()); rpc.entries.len()],
             };
-            constant_format("Raft.AppendEntries", &args)(rpc)
+            encode("Raft.AppendEntries", &args, &())
         });
         let heartbeat = &read.rpcs[1];
         assert_eq!(
@@ -293,7 +264,7 @@ macro_rules! decode_single_request {
         #[derive(Serialize, Deserialize)]
         struct Args { $($name: $type),* }
         let truth = recording_from_script("1 0>1 vote 3 0/0 yes");
-        encode_and_decode(&truth, constant_format($method, &Args { $($name: $value),* }))
+        encode_and_decode(&truth, |_| encode($method, &Args { $($name: $value),* }, &()))
     }};
 }
 
@@ -352,7 +323,7 @@ fn request_with_a_heartbeat_flag_has_no_known_index() {
 
 #[test]
 fn a_request_counts_as_converted_unless_each_field_has_the_number_that_was_read() {
-    fn read<T: Serialize + Deserialize<'static>>(prev_log_term: T) -> RaftRpc {
+    fn read<T: Serialize + DeserializeOwned>(prev_log_term: T) -> RaftRpc {
         #[derive(Serialize, Deserialize)]
         struct Args<T> {
             term: u64,
@@ -365,7 +336,7 @@ fn a_request_counts_as_converted_unless_each_field_has_the_number_that_was_read(
             prev_log_term,
         };
         let truth = recording_from_script("1 0>1 append 3 0/0 yes");
-        let format = constant_format("Raft.AppendEntries", &args);
+        let format = |_: &RaftRpc| encode("Raft.AppendEntries", &args, &());
         encode_and_decode(&truth, format).rpcs.remove(0)
     }
     for rpc in [read(0_i64), read(Some(0_u64))] {
@@ -469,7 +440,7 @@ fn snapshot_field_that_may_be_a_length_stays_unknown() {
         ..rpc.clone()
     };
     let read = encode_and_decode(&truth, |rpc| match rpc.kind {
-        RpcKind::Snapshot => constant_format("Raft.InstallSnapshot", &snapshot)(rpc),
+        RpcKind::Snapshot => encode("Raft.InstallSnapshot", &snapshot, &()),
         _ => minus_one(&with_commit(rpc)),
     });
     assert_eq!((read.rpcs[2].index, read.rpcs[1].index), (Some(2), None));
