@@ -3,12 +3,11 @@
 
 use crate::batch::{Clock, FailedTrial, TrialBatch};
 use crate::scenario::Scenario;
-use crate::shrink::{Failure, Shrinker};
+use crate::shrink::{Failure, SEEDS_PER_SCRIPT, Shrinker};
 use crate::signature::FailureSignature;
 use crate::trial::{Trial, TrialOutcome};
 use crate::trial_run::SPEED_FAILURE_PREFIX;
 use parking_lot::Mutex;
-use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::sync::atomic::AtomicU64;
@@ -107,18 +106,6 @@ impl Search {
         clock: Clock<'_>,
     ) -> SearchResult {
         let result = self.find_failure(u64::MAX, Scenario::generate, run_trial, on_progress, clock);
-        self.shrink_with_scripting(result, run_trial, on_progress, to_scripts, clock)
-    }
-
-    /// Shrinks the failure in `result` as [`Search::run_with_scripting`] does.
-    pub(crate) fn shrink_with_scripting(
-        &self,
-        result: SearchResult,
-        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
-        on_progress: &(dyn Fn(SearchProgress) + Sync),
-        to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
-        clock: Clock<'_>,
-    ) -> SearchResult {
         let time_limit = self.shrinking * MAX_SHRINKING_SLOWDOWN;
         self.shrink_failure(
             result,
@@ -174,7 +161,7 @@ impl Search {
     }
 
     /// Shrinks the failure in `result`, if there is one, and gives up after `time_limit`.
-    fn shrink_failure(
+    pub(crate) fn shrink_failure(
         &self,
         mut result: SearchResult,
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
@@ -190,7 +177,7 @@ impl Search {
             workers: self.workers,
             // The first stage must leave time for the second.
             deadline: clock() + time_limit / 2,
-            work_left: Cell::new(0),
+            work_left: 0,
             clock,
             run_trial,
             on_progress: &|runs| {
@@ -208,7 +195,7 @@ impl Search {
         shrinker.add_budget(self.shrinking / 2);
         if shrinker.has_time_left() {
             let scripts = to_scripts(&failure.smallest);
-            shrinker.try_scripts(failure, &scripts);
+            shrinker.try_candidates(failure, &scripts, SEEDS_PER_SCRIPT);
         }
         shrinker.shrink(failure);
         result
@@ -287,6 +274,13 @@ mod tests {
         }
     }
 
+    fn outcome(failure: Option<String>) -> TrialOutcome {
+        TrialOutcome {
+            failure,
+            ..TrialOutcome::default()
+        }
+    }
+
     #[test]
     fn failure_is_shrunk_to_the_faults_that_cause_it() {
         // The bug needs two particular faults, and even then shows with only one seed in seven.
@@ -294,10 +288,7 @@ mod tests {
             let fails = trial.scenario.has_fault(Fault::Partition)
                 && trial.scenario.has_fault(Fault::CrashBeforeSave)
                 && trial.seed.is_multiple_of(7);
-            TrialOutcome {
-                failure: fails.then(|| format!("State Machine Safety: at index {}", trial.seed)),
-                ..TrialOutcome::default()
-            }
+            outcome(fails.then(|| format!("State Machine Safety: at index {}", trial.seed)))
         };
         let result = search_for(Duration::from_secs(60)).run(&run_trial, &|_| ());
         let failure = result.failure.expect("some scenario has both faults");
@@ -315,10 +306,7 @@ mod tests {
     fn a_failure_that_needs_its_seed_is_cut_off_just_after_the_damage() {
         let run_trial = |trial: &Trial| {
             let fails = trial.seed == 1 && trial.scenario.millis >= 9300;
-            TrialOutcome {
-                failure: fails.then(|| "Election Safety".to_string()),
-                ..TrialOutcome::default()
-            }
+            outcome(fails.then(|| "Election Safety".to_string()))
         };
         let search = Search {
             scenario: Some("16000 ms: adaptive".parse().unwrap()),
@@ -334,10 +322,7 @@ mod tests {
         let run_trial = |trial: &Trial| {
             sizes.lock().insert(trial.scenario.servers);
             let fails = trial.seed > 500 && trial.scenario.servers >= 5;
-            TrialOutcome {
-                failure: fails.then(|| "Election Safety".to_string()),
-                ..TrialOutcome::default()
-            }
+            outcome(fails.then(|| "Election Safety".to_string()))
         };
         let result = search_for(Duration::from_secs(60)).run_for_grading(&run_trial);
         assert_eq!(result.failure.unwrap().smallest.scenario.servers, 5);
@@ -355,10 +340,7 @@ mod tests {
         let run_trial = |_: &Trial| {
             let mut count = trial_count.lock();
             *count += 1;
-            TrialOutcome {
-                failure: (*count == 1).then(|| "Election Safety".to_string()),
-                ..TrialOutcome::default()
-            }
+            outcome((*count == 1).then(|| "Election Safety".to_string()))
         };
         let search = Search {
             shrinking: Duration::from_secs(100) / MAX_SHRINKING_SLOWDOWN,
@@ -384,10 +366,7 @@ mod tests {
                 *trial_count.lock() += 1;
                 let text = trial.scenario.to_string();
                 let fails = (trial.seed + text.len() as u64).is_multiple_of(40);
-                TrialOutcome {
-                    failure: fails.then(|| "Election Safety".to_string()),
-                    ..TrialOutcome::default()
-                }
+                outcome(fails.then(|| "Election Safety".to_string()))
             };
             let search = Search {
                 shrinking: Duration::from_secs(2),
@@ -421,10 +400,7 @@ mod tests {
                     seed @ (3 | 5) => Some(format!("{SPEED_FAILURE_PREFIX}{seed}")),
                     _ => None,
                 };
-                TrialOutcome {
-                    failure,
-                    ..TrialOutcome::default()
-                }
+                outcome(failure)
             };
             let search = Search {
                 workers: 1,

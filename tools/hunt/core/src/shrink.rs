@@ -6,7 +6,6 @@ use crate::signature::FailureSignature;
 use crate::trial::{Trial, TrialOutcome};
 use cluster::Steps;
 use harness::Strategy;
-use std::cell::Cell;
 use std::mem::discriminant;
 use std::slice::from_ref;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,7 +17,7 @@ const SEEDS_PER_CANDIDATE: u64 = 60;
 
 /// The number of seeds to try when faults are first replaced by scripted steps. More are needed
 /// because steps happen at fixed times, whatever state the servers are in.
-const SEEDS_PER_SCRIPT: u64 = 1000;
+pub(crate) const SEEDS_PER_SCRIPT: u64 = 1000;
 
 /// Shrinking never makes the fault phase shorter than this.
 const MIN_SHRUNK_DURATION_MS: u64 = 500;
@@ -48,7 +47,7 @@ pub struct Failure {
 pub(crate) struct Shrinker<'a> {
     pub(crate) workers: usize,
     /// The remaining budget, in the unit of [`Scenario::work`]. See [`Shrinker::add_budget`].
-    pub(crate) work_left: Cell<u64>,
+    pub(crate) work_left: u64,
     /// The real time at which shrinking stops, even if some budget is left.
     pub(crate) deadline: Instant,
     pub(crate) clock: Clock<'a>,
@@ -60,15 +59,14 @@ pub(crate) struct Shrinker<'a> {
 
 impl Shrinker<'_> {
     /// Adds to `work_left` the work that an idle machine does in about `time`.
-    pub(crate) fn add_budget(&self, time: Duration) {
+    pub(crate) fn add_budget(&mut self, time: Duration) {
         let work = (time.as_secs_f64() * SIMULATED_WORK_PER_SECOND as f64) as u64;
-        self.work_left
-            .set(self.work_left.get().saturating_add(work));
+        self.work_left = self.work_left.saturating_add(work);
     }
 
     /// Whether work is left, and the deadline has not passed yet.
     pub(crate) fn has_time_left(&self) -> bool {
-        self.work_left.get() > 0 && (self.clock)() < self.deadline
+        self.work_left > 0 && (self.clock)() < self.deadline
     }
 
     /// Ends the fault phase as early as possible without changing the seed.
@@ -76,7 +74,7 @@ impl Shrinker<'_> {
     /// With the same seed, a shorter trial is identical to a longer one until its faults end. A
     /// binary search with one trial per step therefore finds the moment at which the damage is
     /// done.
-    pub(crate) fn shorten_fault_phase(&self, failure: &mut Failure) {
+    pub(crate) fn shorten_fault_phase(&mut self, failure: &mut Failure) {
         let mut passing_millis = 0;
         while failure.smallest.scenario.millis - passing_millis > MIN_SHRUNK_DURATION_MS
             && self.has_time_left()
@@ -97,7 +95,7 @@ impl Shrinker<'_> {
     ///
     /// After a success, the search continues at the same position among the new candidates, because
     /// the earlier ones have just been tried.
-    pub(crate) fn shrink(&self, failure: &mut Failure) {
+    pub(crate) fn shrink(&mut self, failure: &mut Failure) {
         let mut position = 0;
         let mut consecutive_misses = 0;
         let mut candidates = failure.smallest.scenario.shrink_candidates();
@@ -114,39 +112,19 @@ impl Shrinker<'_> {
         }
     }
 
-    /// If one of the `scripts` reproduces the failure, stores its trial in `failure`.
-    pub(crate) fn try_scripts(&self, failure: &mut Failure, scripts: &[Scenario]) {
-        self.try_candidates(failure, scripts, SEEDS_PER_SCRIPT);
-    }
-
     /// If one of `candidates` reproduces the failure with one of `seed_count` seeds, stores its
-    /// trial in `failure` and returns true.
-    fn try_candidates(
-        &self,
+    /// trial in `failure` and returns true. Each seed is tried on all candidates before the next.
+    pub(crate) fn try_candidates(
+        &mut self,
         failure: &mut Failure,
         candidates: &[Scenario],
         seed_count: u64,
     ) -> bool {
-        let reproduction = self.reproduce(failure, candidates, seed_count);
-        let Some(FailedTrial { trial, message, .. }) = reproduction else {
+        let candidate_count = candidates.len() as u64;
+        let Some(work_per_trial) = candidates.iter().map(Scenario::work).max() else {
             return false;
         };
-        failure.smallest = trial;
-        failure.message = message;
-        true
-    }
-
-    /// Looks for a candidate scenario and a seed that fail in the same way as `failure`. Each seed
-    /// is tried on all candidates before the next seed.
-    fn reproduce(
-        &self,
-        failure: &Failure,
-        candidates: &[Scenario],
-        seed_count: u64,
-    ) -> Option<FailedTrial> {
-        let candidate_count = candidates.len() as u64;
-        let work_per_trial = candidates.iter().map(Scenario::work).max()?;
-        let affordable_trials = self.work_left.get().div_ceil(work_per_trial);
+        let affordable_trials = self.work_left.div_ceil(work_per_trial);
         let batch = TrialBatch {
             workers: self.workers,
             max_trials: affordable_trials.min(seed_count * candidate_count),
@@ -159,18 +137,12 @@ impl Shrinker<'_> {
             scenario: candidates[(number % candidate_count) as usize].clone(),
         };
         let signature = FailureSignature::from_message(&failure.message);
-        let Shrinker {
-            run_trial,
-            on_progress,
-            trial_count,
-            ..
-        } = self;
         let run_trial = |trial: &Trial| {
-            let message = run_trial(trial).failure;
-            trial_count.fetch_add(1, Ordering::Relaxed);
+            let message = (self.run_trial)(trial).failure;
+            self.trial_count.fetch_add(1, Ordering::Relaxed);
             message.filter(|message| FailureSignature::from_message(message) == signature)
         };
-        let on_pass = |_| on_progress(trial_count.load(Ordering::Relaxed));
+        let on_pass = |_| (self.on_progress)(self.trial_count.load(Ordering::Relaxed));
         let failed = batch
             .run_until_failure(&make_trial, &run_trial, &on_pass)
             .failure;
@@ -179,9 +151,13 @@ impl Shrinker<'_> {
             .as_ref()
             .map_or(batch.max_trials, |failed| failed.number + 1);
         let work = counted_trials * work_per_trial;
-        self.work_left
-            .set(self.work_left.get().saturating_sub(work));
-        failed
+        self.work_left = self.work_left.saturating_sub(work);
+        let Some(FailedTrial { trial, message, .. }) = failed else {
+            return false;
+        };
+        failure.smallest = trial;
+        failure.message = message;
+        true
     }
 }
 

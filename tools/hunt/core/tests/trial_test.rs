@@ -18,16 +18,17 @@ fn main() -> ExitCode {
     harness::run_with_simulated(&[], TESTS)
 }
 
+fn start_trial(driver: StubDriver, scenario: &str) -> TrialRun {
+    let scenario = scenario.parse().expect("the scenario is valid");
+    TrialRun::start(driver, scenario, "Hunt")
+}
+
 /// A slow link must become fast again even if a server is down when the faults end. In this
 /// scenario, at least one of the two servers is down most of the time.
 fn links_are_fast_after_the_last_fault() {
     for _ in 0..3 {
         let scenario = "2 servers, 1 client, 500 ms, uniform: slow link, crash, slow restarts";
-        let run = TrialRun::start(
-            StubDriver::default(),
-            scenario.parse().expect("the scenario is valid"),
-            "Hunt",
-        );
+        let run = start_trial(StubDriver::default(), scenario);
         run.inject_faults();
         for (from, to) in [(0, 1), (1, 0)].repeat(10) {
             let started = Instant::now();
@@ -60,11 +61,7 @@ fn crash_after_request_affects_only_the_sender() {
         start_count: start_count.clone(),
         ..StubDriver::default()
     };
-    let run = TrialRun::start(
-        driver,
-        scenario.parse().expect("the scenario is valid"),
-        "Hunt",
-    );
+    let run = start_trial(driver, scenario);
     let (first, _) = run
         .cluster
         .running_server::<StubDriver>(0)
@@ -98,8 +95,7 @@ fn holds_are_recorded_as_steps_and_released() {
     };
     for _ in 0..50 {
         let scenario = "3 servers, 1 client, 2000 ms, uniform: adaptive";
-        let scenario = scenario.parse().expect("the scenario is valid");
-        let run = TrialRun::start(StubDriver::default(), scenario, "Hunt");
+        let run = start_trial(StubDriver::default(), scenario);
         let should_stop = Arc::new(AtomicBool::new(false));
         let caller = harness::spawn("caller", {
             let cluster = run.cluster.clone();
@@ -147,18 +143,13 @@ fn crashes_stop_when_too_many_threads_leak() {
 fn count_server_starts(leaked_threads: usize) -> usize {
     let start_count = Arc::new(AtomicUsize::new(0));
     let is_finished = Arc::new(AtomicBool::new(false));
-    let scenario = "3 servers, 1 client, 5000 ms, uniform: crash of all"
-        .parse()
-        .expect("the scenario is valid");
-    let run = TrialRun::start(
-        StubDriver {
-            leaked_threads,
-            start_count: start_count.clone(),
-            is_finished: is_finished.clone(),
-        },
-        scenario,
-        "Hunt",
-    );
+    let scenario = "3 servers, 1 client, 5000 ms, uniform: crash of all";
+    let driver = StubDriver {
+        leaked_threads,
+        start_count: start_count.clone(),
+        is_finished: is_finished.clone(),
+    };
+    let run = start_trial(driver, scenario);
     run.inject_faults();
     is_finished.store(true, Ordering::SeqCst);
     run.finish();
