@@ -16,8 +16,6 @@ use std::path::Path;
 use std::time::Duration;
 use support::{RunOutput, SampleBinaryCopy, capture_output, run_sample, sample_command};
 
-const SEED: u64 = 7;
-
 const SAMPLE_FILE: &str = "tools/testing/harness/tests/sample/main.rs";
 
 /// The samples whose messages are in `cases/messages.txt`. The diagnoses of the checkers have a
@@ -37,7 +35,6 @@ fn simulate(binary: &SampleBinaryCopy, test: &str) -> RunOutput {
     let mut command = binary.command();
     command.args(["--exact", test]);
     command.env("LAB_SIM", "1");
-    command.env("LAB_SEED", SEED.to_string());
     command.env("LAB_STRICT", "1");
     let output = capture_output(&mut command);
     output.assert_failed_with(&[]);
@@ -211,7 +208,7 @@ fn no_code_is_listed_if_the_traced_replay_is_a_different_run() {
     let binary = SampleBinaryCopy::create();
     let mut command = binary.command();
     command.args(["--exact", "panics_later_in_each_run"]);
-    command.env("LAB_SIM", "1").env("LAB_SEED", "1");
+    command.env("LAB_SIM", "1");
     command.env("TMPDIR", binary.dir());
     let output = capture_output(&mut command);
     output.assert_failed_with(&["is missing"]);
@@ -251,7 +248,7 @@ fn report_and_grader_get_the_same_diagnosis_as_the_terminal() {
         trust: TrustLevel::Foreign,
         workspace: None,
         simulation: Some(SimulatedRun {
-            seed: SEED,
+            seed: support::DEFAULT_SEED,
             ..SimulatedRun::default()
         }),
         left_threads: LeakPolicy::Ignore,

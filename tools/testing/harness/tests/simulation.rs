@@ -16,14 +16,12 @@ use support::{
     EnvVars, RunOutput, SampleBinaryCopy, capture_output, sample_command, sorted_file_names,
 };
 
-/// Simulates one sample test with these environment variables. The seed is 1 unless they set it.
+/// Simulates one sample test with these environment variables.
 fn simulate(test: &str, env: &EnvVars<'_>) -> RunOutput {
-    let mut command = sample_command(&[]);
-    command.env("LAB_SEED", "1");
-    simulate_with_command(command, test, env)
+    simulate_with_command(sample_command(&[]), test, env)
 }
 
-/// Like [`simulate`], with a custom command that starts the sample binary, and no default seed.
+/// Like [`simulate`], with a custom command that starts the sample binary.
 fn simulate_with_command(mut command: Command, test: &str, env: &EnvVars<'_>) -> RunOutput {
     capture_output(
         command
@@ -121,7 +119,6 @@ fn simulate_with_limit(limit: &str, test: &str, env: &EnvVars<'_>) -> RunOutput 
     let mut command = support::isolated_command("bash");
     let script = format!("ulimit {limit}; exec \"$0\" \"$@\"");
     command.args(["-c", &script, support::SAMPLE_BINARY]);
-    command.env("LAB_SEED", "1");
     simulate_with_command(command, test, env)
 }
 
@@ -161,10 +158,7 @@ fn running_out_of_memory_for_stacks_fails_the_test() {
 fn failed_seed_replays_the_same_failure() {
     let failure_line =
         |output: &RunOutput| text_between(&output.text, "FAILED after", "\n").to_string();
-    let search = simulate(
-        "fails_now_and_then",
-        &[("LAB_SEED", "1"), ("LAB_RUNS", "200")],
-    );
+    let search = simulate("fails_now_and_then", &[("LAB_RUNS", "200")]);
     search.assert_failed_with(&["lost update at"]);
     for log_level in ["", "debug"] {
         let env = [("LAB_SEED", failed_seed(&search)), ("RUST_LOG", log_level)];
@@ -177,11 +171,7 @@ fn failed_seed_replays_the_same_failure() {
 
 #[test]
 fn keep_going_lists_every_failed_seed() {
-    let env = [
-        ("LAB_SEED", "1"),
-        ("LAB_RUNS", "50"),
-        ("LAB_KEEP_GOING", "1"),
-    ];
+    let env = [("LAB_RUNS", "50"), ("LAB_KEEP_GOING", "1")];
     let text = simulate("fails_now_and_then", &env).text;
     let (before, list) = text.split_once(" of 50 seeds failed:\n").unwrap();
     let failure_count: usize = before.split_whitespace().last().unwrap().parse().unwrap();
@@ -211,10 +201,7 @@ fn lab_twice_keeps_both_traces_in_a_new_trace_folder() {
 
 #[test]
 fn lab_twice_fails_a_nondeterministic_test_and_keeps_its_traces() {
-    let output = simulate(
-        "differs_from_run_to_run",
-        &[("LAB_SEED", "1"), ("LAB_TWICE", "1")],
-    );
+    let output = simulate("differs_from_run_to_run", &[("LAB_TWICE", "1")]);
     output.assert_failed_with(&["two runs with the same seed diverged"]);
     for path in text_between(&output.text, "The traces: ", "\n").split(' ') {
         assert!(
@@ -340,7 +327,7 @@ fn only_the_lowest_failed_seed_gets_an_html_report() {
     let binary = SampleBinaryCopy::create();
     let run_many_seeds = |env: &EnvVars<'_>| {
         let mut command = binary.command();
-        command.env("LAB_SEED", "1").env("LAB_RUNS", "30");
+        command.env("LAB_RUNS", "30");
         simulate_with_command(command, "fails_now_and_then", env)
     };
     run_many_seeds(&[("LAB_PICTURE", "0")]).assert_failed_with(&["lost update"]);

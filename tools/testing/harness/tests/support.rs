@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each test binary uses only some of the helpers")]
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Mutex;
@@ -13,13 +14,12 @@ pub type EnvVars<'a> = [(&'a str, &'a str)];
 /// The path of the binary that contains the sample tests.
 pub const SAMPLE_BINARY: &str = env!("CARGO_BIN_EXE_sample-tests");
 
+/// The seed of each simulation whose test does not set `LAB_SEED`.
+pub const DEFAULT_SEED: u64 = 7;
+
 const REAL_TIME_ENV: &EnvVars<'_> = &[];
-const SIMULATED_ENV: &EnvVars<'_> = &[("LAB_SIM", "1"), ("LAB_SEED", "7")];
-const KERNEL_THREADS_ENV: &EnvVars<'_> = &[
-    ("LAB_SIM", "1"),
-    ("LAB_SEED", "7"),
-    ("LAB_SIM_SWITCH", "kernel"),
-];
+const SIMULATED_ENV: &EnvVars<'_> = &[("LAB_SIM", "1")];
+const KERNEL_THREADS_ENV: &EnvVars<'_> = &[("LAB_SIM", "1"), ("LAB_SIM_SWITCH", "kernel")];
 
 const FAILURE_EXIT_CODE: i32 = 101;
 const USAGE_EXIT_CODE: i32 = 2;
@@ -198,13 +198,23 @@ pub fn run_sample(test: &str, env: &EnvVars<'_>) -> RunOutput {
     capture_output(sample_command(&["--exact", test]).envs(env.iter().copied()))
 }
 
-/// Runs a command to completion.
+/// Runs a command to completion. If it sets `LAB_SIM` but no seed, it gets [`DEFAULT_SEED`].
 pub fn capture_output(command: &mut Command) -> RunOutput {
+    // The harness rejects a seed in real time, so `isolated_command` is too early to set one.
+    let is_simulated = env_value(command, "LAB_SIM").is_some_and(|value| value != "0");
+    if is_simulated && env_value(command, "LAB_SEED").is_none() {
+        command.env("LAB_SEED", DEFAULT_SEED.to_string());
+    }
     let output = command.output().unwrap();
     RunOutput {
         exit_code: output.status.code(),
         text: String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
     }
+}
+
+fn env_value<'a>(command: &'a Command, name: &str) -> Option<&'a OsStr> {
+    let (_, value) = command.get_envs().find(|(key, _)| *key == name)?;
+    value
 }
 
 /// The exit code and output of a finished command.
@@ -238,11 +248,11 @@ impl RunOutput {
     /// message. The message is empty if the process exited without reporting a failure.
     #[track_caller]
     fn check_failure_report(&self, test: &str, is_simulated: bool) -> String {
-        const REPLAY_COMMAND_PREFIX: &str = "LAB_SIM=1 LAB_SEED=7 ";
+        let replay_prefix = format!("LAB_SIM=1 LAB_SEED={DEFAULT_SEED} ");
         let text = &self.text;
         if is_simulated {
             // The replay command must appear exactly once, after the summary.
-            let marker = format!("To replay it, run:\n  {REPLAY_COMMAND_PREFIX}");
+            let marker = format!("To replay it, run:\n  {replay_prefix}");
             let (before, after) = text.split_once(&marker).unwrap();
             assert!(before.contains("test result: FAILED"), "{text}");
             assert!(after.contains(&format!(" --exact {test}\n")), "{text}");
@@ -255,7 +265,7 @@ impl RunOutput {
         assert!(report.contains(&format!("\"name\":\"{test}\"")) && report.contains("</html>"));
         let log = self.read_log_file();
         assert!(log.contains("failed: "), "{log}");
-        assert_eq!(log.contains(REPLAY_COMMAND_PREFIX), is_simulated, "{log}");
+        assert_eq!(log.contains(&replay_prefix), is_simulated, "{log}");
         let message = failure.split("\n  log: ").next().unwrap();
         for line in format!("  ... FAILED after {message}").lines() {
             let is_command = line.starts_with("  make ");
