@@ -23,8 +23,8 @@ pub(super) struct SourceLine {
 impl SourceLine {
     /// Converts a stack frame to its file, line and function. Returns `None` if the frame is in a
     /// library or in the test infrastructure.
-    pub(super) fn from_frame(workspace: &Path, frame: &sim::Frame) -> Option<SourceLine> {
-        let file = source_files::relative_to_workspace(workspace, &frame.file)?;
+    pub(super) fn from_frame(frame: &sim::Frame) -> Option<SourceLine> {
+        let file = source_files::relative_to_workspace(&frame.file)?;
         if source_files::is_infrastructure_file(file) {
             return None;
         }
@@ -102,8 +102,7 @@ fn frame_from_symbol(symbol: &BacktraceSymbol) -> Option<sim::Frame> {
 
 /// Returns whether `frame` is in the lab's code, and not in a library or the test infrastructure.
 pub(super) fn is_lab_frame(frame: &sim::Frame) -> bool {
-    source_files::workspace_dir()
-        .is_some_and(|workspace| SourceLine::from_frame(workspace, frame).is_some())
+    SourceLine::from_frame(frame).is_some()
 }
 
 /// Formats the frames that are in the lab's code, one per line.
@@ -112,7 +111,7 @@ pub(super) fn format_lab_frames(frames: &[sim::Frame]) -> String {
     if lines.is_empty() {
         NO_LAB_FRAMES_NOTE.to_string()
     } else {
-        format_source_lines(&lines)
+        lines.iter().map(|line| format!("    {line}\n")).collect()
     }
 }
 
@@ -235,22 +234,20 @@ pub(super) fn add_inlined_callers(message: &str, last_line: &[sim::Frame]) -> St
 }
 
 fn lab_source_lines(frames: &[sim::Frame]) -> Vec<SourceLine> {
-    let Some(workspace) = source_files::workspace_dir() else {
-        return Vec::new();
-    };
-    frames
-        .iter()
-        .filter_map(|frame| SourceLine::from_frame(workspace, frame))
-        .collect()
-}
-
-fn format_source_lines(lines: &[SourceLine]) -> String {
-    lines.iter().map(|line| format!("    {line}\n")).collect()
+    frames.iter().filter_map(SourceLine::from_frame).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn frame(file: &str, line: u32, function: &str) -> sim::Frame {
+        sim::Frame {
+            file: source_files::workspace_dir().unwrap().join(file),
+            line,
+            function: function.to_string(),
+        }
+    }
 
     #[test]
     fn function_that_takes_a_closure_keeps_its_name() {
@@ -265,23 +262,13 @@ mod tests {
 
     #[test]
     fn panic_backtrace_has_every_line_of_the_solution() {
-        let frames = [7, 8, 8, 9].map(|line| sim::Frame {
-            file: source_files::workspace_dir()
-                .unwrap()
-                .join("raft/src/raft.rs"),
-            line,
-            function: "get".to_string(),
-        });
+        let frames = [7, 8, 8, 9].map(|line| frame("raft/src/raft.rs", line, "get"));
         assert_eq!(format_panic_frames(&frames, None, "").lines().count(), 3);
     }
 
     #[test]
     fn last_traced_line_completes_the_backtrace_only_of_its_own_panic() {
-        let frames = [39, 130].map(|line| sim::Frame {
-            file: source_files::workspace_dir().unwrap().join("raft/src/a.rs"),
-            line,
-            function: "push".to_string(),
-        });
+        let frames = [39, 130].map(|line| frame("raft/src/a.rs", line, "push"));
         let completed = "bad index\n  at raft/src/a.rs:39\n  called from raft/src/a.rs:130 in push";
         let other = "bad index\n  at raft/src/a.rs:390";
         for (message, expected) in [
@@ -300,11 +287,7 @@ mod tests {
             "raft/src/raft.rs",
             "raft/tests/test_test.rs",
         ];
-        let frames = files.map(|file| sim::Frame {
-            file: source_files::workspace_dir().unwrap().join(file),
-            line: 7,
-            function: "test_f".to_string(),
-        });
+        let frames = files.map(|file| frame(file, 7, "test_f"));
         assert_eq!(
             format_panic_frames(&frames, None, "test_f"),
             "  at raft/src/raft.rs:7 in test_f\n  called from raft/tests/test_test.rs:7 in test_f\n"

@@ -81,9 +81,7 @@ fn select_functions(executions: BTreeMap<Function, Execution>) -> Vec<Function> 
 fn resolve(offset: usize) -> Vec<Line> {
     let mut lines = Vec::new();
     for (depth, frame) in sim::symbolize_offset(offset).iter().enumerate() {
-        let source = source_files::workspace_dir()
-            .and_then(|workspace| SourceLine::from_frame(workspace, frame));
-        if let Some(source) = source
+        if let Some(source) = SourceLine::from_frame(frame)
             && let Some(function) = find_function(&source)
         {
             lines.push(Line {

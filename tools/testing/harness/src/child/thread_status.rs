@@ -42,17 +42,16 @@ impl ThreadStatus {
             file: Path::new(site.file()),
             line: site.line(),
         });
-        ThreadStatus::from_frames_in_workspace(source_files::workspace_dir()?, frames, spawn_site)
+        ThreadStatus::from_frames_and_site(frames, spawn_site)
     }
 
-    /// Like [`from_frames`](Self::from_frames), for the workspace at the given path.
-    fn from_frames_in_workspace(
-        workspace: &Path,
+    /// Like [`from_frames`](Self::from_frames), but needs no [`Location`], which tests cannot make.
+    fn from_frames_and_site(
         frames: &[sim::Frame],
         spawn_site: Option<SpawnSite<'_>>,
     ) -> Option<ThreadStatus> {
         let lab_line = |frame: &sim::Frame| {
-            let line = SourceLine::from_frame(workspace, frame)?;
+            let line = SourceLine::from_frame(frame)?;
             let is_library = DIRS_TREATED_AS_LIBRARIES
                 .iter()
                 .any(|dir| Path::new(&line.file).starts_with(dir));
@@ -69,7 +68,7 @@ impl ThreadStatus {
         if let Some(site) = spawn_site
             && callers
                 .last()
-                .is_some_and(|line| is_frame_of_merged_closure(workspace, line, site))
+                .is_some_and(|line| is_frame_of_merged_closure(line, site))
         {
             callers.pop();
         }
@@ -118,12 +117,8 @@ impl ThreadStatus {
 ///
 /// The frame should be in the closure that was passed to `labrpc::go`, so it should be in the same
 /// file as `site` and not above it.
-fn is_frame_of_merged_closure(
-    workspace: &Path,
-    outermost: &SourceLine,
-    site: SpawnSite<'_>,
-) -> bool {
-    let site_file = source_files::relative_to_workspace(workspace, site.file).unwrap_or(site.file);
+fn is_frame_of_merged_closure(outermost: &SourceLine, site: SpawnSite<'_>) -> bool {
+    let site_file = source_files::relative_to_workspace(site.file).unwrap_or(site.file);
     let follows_call = Path::new(&outermost.file) == site_file && outermost.line >= site.line;
     outermost.function.is_empty() && !follows_call
 }
@@ -173,7 +168,7 @@ mod tests {
     }
 
     fn format_status(frames: &[sim::Frame], spawn_site: Option<SpawnSite<'_>>) -> String {
-        ThreadStatus::from_frames_in_workspace(Path::new("/lab"), frames, spawn_site)
+        ThreadStatus::from_frames_and_site(frames, spawn_site)
             .unwrap()
             .to_string()
     }

@@ -116,9 +116,7 @@ fn requested_segments() -> Option<&'static [usize]> {
 }
 
 fn is_traced_file(file: &Path) -> bool {
-    let relative = source_files::workspace_dir()
-        .and_then(|workspace| source_files::relative_to_workspace(workspace, file));
-    relative
+    source_files::relative_to_workspace(file)
         .and_then(Path::to_str)
         .is_some_and(source_files::is_server_or_clerk_file)
 }
