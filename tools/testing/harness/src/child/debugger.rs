@@ -1,8 +1,8 @@
 //! Decides when a simulation breaks into the debugger, for `make debug`.
 
-use super::{current_thread, ipc, output};
+use super::{current_thread, ipc, lock_ignoring_poison, output};
 use backtrace::Backtrace;
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 /// How long before the requested time the debugger may stop.
@@ -31,9 +31,7 @@ pub(super) fn announce_break_if_due() -> bool {
         return false;
     }
     let name = current_thread::display_name();
-    let mut last_stopped = LAST_STOPPED_THREAD
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
+    let mut last_stopped = lock_ignoring_poison(&LAST_STOPPED_THREAD);
     if *last_stopped == name || !is_in_student_function() {
         return false;
     }

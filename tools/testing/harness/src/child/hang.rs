@@ -134,9 +134,7 @@ fn is_in_code_under_test(group: &ThreadGroup) -> bool {
 }
 
 fn is_waiting_in_kvraft(group: &ThreadGroup) -> bool {
-    let status = group.status.as_ref();
-    (group.is_handler || group.servers.is_empty())
-        && status.is_some_and(|status| status.current_line.file.starts_with("kvraft/src/"))
+    (group.is_handler || group.servers.is_empty()) && findings::is_in_service(group)
 }
 
 fn may_be_involved_in_hang(group: &ThreadGroup) -> bool {

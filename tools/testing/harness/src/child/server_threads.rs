@@ -4,9 +4,10 @@
 //! A thread's name may mention any server, so it does not prove who owns the thread. The
 //! simulator's tags do, because each thread and task inherits the tag of the one that started it.
 
+use super::lock_ignoring_poison;
 use super::thread_leaks::LEAK_GRACE_PERIOD;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 /// How long a leaked thread is paused. This is longer than any test.
@@ -27,7 +28,7 @@ struct Registry {
 }
 
 fn with_registry<T>(f: impl FnOnce(&mut Registry) -> T) -> T {
-    sim::unsimulated(|| f(&mut REGISTRY.lock().unwrap_or_else(PoisonError::into_inner)))
+    sim::unsimulated(|| f(&mut lock_ignoring_poison(&REGISTRY)))
 }
 
 /// The threads of one server, from its start until its crash.

@@ -1,8 +1,8 @@
 //! A thread that executes the timed steps that the user adds with `LAB_STEPS` or `make play`.
 
-use super::{ipc, watchdog};
+use super::{ipc, lock_ignoring_poison, watchdog};
 use record::actions::{Action, Step, Steps};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Applies an action to the cluster, or returns false if this test does not support it.
@@ -31,13 +31,9 @@ pub fn set_step_handler(
         watchdog::fail(&error.to_string());
     }
     let handler: Arc<StepHandler> = Arc::new(handler);
-    let previous = sim::unsimulated(|| lock_step_handler().replace(handler));
+    let previous = sim::unsimulated(|| lock_ignoring_poison(&STEP_HANDLER).replace(handler));
     // Drop the previous handler inside the simulation, because doing so may wake other threads.
     drop(previous);
-}
-
-fn lock_step_handler() -> MutexGuard<'static, Option<Arc<StepHandler>>> {
-    STEP_HANDLER.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Iterates over the steps that this thread has to wake up for. Waking it for a `wait` step
@@ -77,7 +73,7 @@ fn run_steps() {
 /// Blocks until the test has called [`set_step_handler`].
 fn wait_for_step_handler() -> Arc<StepHandler> {
     loop {
-        if let Some(handler) = sim::unsimulated(|| lock_step_handler().clone()) {
+        if let Some(handler) = sim::unsimulated(|| lock_ignoring_poison(&STEP_HANDLER).clone()) {
             return handler;
         }
         std::thread::sleep(Duration::from_millis(1));

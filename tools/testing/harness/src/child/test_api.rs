@@ -1,11 +1,11 @@
 //! The functions that a test calls to report its title, warnings, measurements and success.
 
-use super::ipc;
 use super::output::write_stdout;
+use super::{ipc, lock_ignoring_poison};
 use crate::protocol::ChildMessage;
 use crate::terminal::wrap_message;
 use lines::PassedLine;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 /// The test's "Passed" line, which is set once the test has passed all of its checks.
@@ -27,7 +27,7 @@ pub fn mark_passed(line: PassedLine) {
 
 /// Locks and returns the line that was given to [`mark_passed`].
 pub(super) fn passed_line() -> MutexGuard<'static, Option<PassedLine>> {
-    PASSED_LINE.lock().unwrap_or_else(PoisonError::into_inner)
+    lock_ignoring_poison(&PASSED_LINE)
 }
 
 /// Prints a warning and adds it to [`TestPass::remarks`](crate::TestPass::remarks). The test does

@@ -47,7 +47,7 @@ pub(super) fn record_calls_under_locks(graph: &WaitGraph<'_>) {
     }
 }
 
-fn is_in_service(group: &ThreadGroup) -> bool {
+pub(super) fn is_in_service(group: &ThreadGroup) -> bool {
     let status = group.status.as_ref();
     status.is_some_and(|status| status.current_line.file.starts_with("kvraft/src/"))
 }
