@@ -136,7 +136,7 @@ pub(crate) fn run(
             .iter()
             .map(|(name, _)| seed_runner.test_case(name, outcome_log.clone())),
     );
-    let cases = skipped::mark_ignored(cases);
+    skipped::mark_ignored(&mut cases);
 
     let run_cases = || libtest::run(&arguments.libtest, cases, &selected, workers);
     let mut has_failed = seed_runner.progress.show_while(is_simulated, run_cases);
@@ -247,14 +247,14 @@ fn run_in_real_time(
     println!();
     let binary =
         std::env::current_exe().map_err(|error| format!("cannot find the test binary: {error}"))?;
-    let result = runner::run_once(
+    let finished = runner::run_once(
         &mut Command::new(binary).into(),
         TrustLevel::Own,
         request,
         limit + HANG_REPORT_TIMEOUT,
         &mut write_stdout,
     );
-    match result {
+    match finished.result {
         Ok(pass) => {
             for warning in &pass.remarks {
                 leak_warning.record(warning);

@@ -102,7 +102,6 @@ const UNSUPPORTED_OPTIONS: [UnsupportedOptions; 9] = [
     },
 ];
 
-/// The parsed command line.
 #[derive(Debug, Default)]
 pub(super) struct Arguments {
     pub(super) filters: Vec<String>,

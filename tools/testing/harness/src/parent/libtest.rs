@@ -22,7 +22,8 @@ pub(super) type FailureMessage = String;
 /// A named test that is ready to run.
 pub(super) struct TestCase {
     pub(super) name: &'static str,
-    is_ignored: bool,
+    /// Whether the test runs only with `--ignored` or `--include-ignored`.
+    pub(super) is_ignored: bool,
     run: Box<dyn FnOnce() -> Result<(), FailureMessage> + Send>,
 }
 
@@ -36,11 +37,6 @@ impl TestCase {
             is_ignored: false,
             run: Box::new(run),
         }
-    }
-
-    /// Sets whether the test runs only with `--ignored` or `--include-ignored`.
-    pub(super) fn with_ignored_flag(self, is_ignored: bool) -> TestCase {
-        TestCase { is_ignored, ..self }
     }
 
     fn execute(self, runs_ignored: bool) -> TestCaseResult {
@@ -81,7 +77,6 @@ pub(super) struct LibtestOptions {
     pub(super) omits_failure_list: bool,
 }
 
-/// The result of one test case.
 enum TestCaseResult {
     Passed,
     Ignored,

@@ -106,7 +106,7 @@ pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8]))
     if report_policy == ReportPolicy::Never {
         simulate_and_record_failure(&mut launcher, trust, request, limit, on_output)
     } else {
-        run_once_with_details(&mut launcher, trust, request, limit, on_output)
+        run_once(&mut launcher, trust, request, limit, on_output)
     }
 }
 
@@ -135,7 +135,7 @@ fn simulate_and_record_failure(
             has_forwarded_output = true;
         }
     };
-    let mut finished = run_once_with_details(launcher, trust, first_request, limit, buffer);
+    let mut finished = run_once(launcher, trust, first_request, limit, buffer);
 
     // The grader needs its time to repeat such a test in real time.
     let is_left_to_grader = finished.is_simulator_limit && trust == TrustLevel::Foreign;
@@ -168,10 +168,10 @@ pub(super) fn rerun_with_recording(
 ) -> Option<TestFailure> {
     request.is_recorded = true;
     let mut recorded_output = Vec::new();
-    let result = run_once(launcher, trust, request, limit, &mut |bytes| {
+    let finished = run_once(launcher, trust, request, limit, &mut |bytes| {
         recorded_output.extend_from_slice(bytes);
     });
-    match result {
+    match finished.result {
         Err(failure) if failure.was_reported_by_child() => {
             *output = recorded_output;
             Some(failure)
@@ -183,20 +183,9 @@ pub(super) fn rerun_with_recording(
     }
 }
 
-/// Like [`run_test`], but never reruns the test. This function generates the secret token with
-/// which the child reports a pass, and stores it in `request`.
+/// Like [`run_test_with_details`], but never reruns the test. This function generates the secret
+/// token with which the child reports a pass, and stores it in `request`.
 pub(super) fn run_once(
-    launcher: &mut Launcher,
-    trust: TrustLevel,
-    request: RunRequest,
-    limit: Duration,
-    on_output: &mut dyn FnMut(&[u8]),
-) -> Result<TestPass, TestFailure> {
-    run_once_with_details(launcher, trust, request, limit, on_output).result
-}
-
-/// Like [`run_once`], but also tells whether a failure is a limit of the simulator.
-fn run_once_with_details(
     launcher: &mut Launcher,
     trust: TrustLevel,
     mut request: RunRequest,

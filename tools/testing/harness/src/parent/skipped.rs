@@ -24,12 +24,10 @@ fn reason_to_skip(test: &str) -> Option<&'static str> {
     test.ends_with(skipped.suffix).then_some(skipped.reason)
 }
 
-pub(super) fn mark_ignored(cases: Vec<TestCase>) -> Vec<TestCase> {
-    let mark = |case: TestCase| match reason_to_skip(case.name) {
-        Some(_) => case.with_ignored_flag(true),
-        None => case,
-    };
-    cases.into_iter().map(mark).collect()
+pub(super) fn mark_ignored(cases: &mut [TestCase]) {
+    for case in cases {
+        case.is_ignored |= reason_to_skip(case.name).is_some();
+    }
 }
 
 pub(super) fn print_reason(selected: &[&str]) {
