@@ -47,8 +47,7 @@ fn main() -> ExitCode {
 fn run() -> Result<ExitCode> {
     let mut arguments = std::env::args().skip(1);
     let selection = LabPart::from_lab_variable(&arguments.next().unwrap_or_default())?;
-    let workspace = lab::workspace_root()?;
-    let builder = Builder::new(&workspace);
+    let builder = Builder::new(lab::workspace_root()?);
     match arguments.next().as_deref() {
         None => first_failure::run(
             &builder,
@@ -60,7 +59,7 @@ fn run() -> Result<ExitCode> {
             let runner = OrderedRunner::from_env()?;
             let run_once =
                 || first_failure::run(&builder, &runner, selection, Screen::for_watching());
-            watch::run_after_each_save(&workspace, &builder, run_once)
+            watch::run_after_each_save(&builder, run_once)
         }
         Some("--all") => all_tests::simulate(&builder, selection),
         Some("--all-races") => all_tests::simulate(&builder.with_races(), selection),

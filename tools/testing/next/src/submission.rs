@@ -51,7 +51,7 @@ fn describe_changes_to_given_files(paths: &[PathBuf]) -> String {
 
 fn check_rules(builder: &Builder, lab: Lab) -> Result<String> {
     let output = Command::new(builder.build_tool_once("handin")?)
-        .args(["--check", lab.select("2", "3")])
+        .args(["--check", lab.number()])
         .current_dir(builder.workspace())
         .output()
         .context("cannot start handin")?;
