@@ -20,12 +20,7 @@ fn output_matches_the_case_files() {
 
 #[test]
 fn failure_shows_source_lines_in_the_output_and_the_html_report() {
-    let panic_statement = "panic!(\"expected one leader, got none\");";
-    let mut source_lines = include_str!("sample/main.rs").lines();
-    let line_number = source_lines
-        .position(|line| line.trim() == panic_statement)
-        .unwrap()
-        + 1;
+    let line_number = support::line_of("panic!(\"expected one leader, got none\");");
     let frame = format!("  at tools/testing/harness/tests/sample/main.rs:{line_number} in panics");
 
     let lab_sim_values: &[&str] = if harness::CAN_SIMULATE {
@@ -35,12 +30,7 @@ fn failure_shows_source_lines_in_the_output_and_the_html_report() {
     };
     for lab_sim in lab_sim_values {
         let binary = SampleBinaryCopy::create();
-        let output = capture_output(
-            binary
-                .command()
-                .args(["--exact", "panics"])
-                .env("LAB_SIM", lab_sim),
-        );
+        let output = binary.run("panics", &[("LAB_SIM", lab_sim)]);
         output.assert_failed_with(&[]);
         let report = output.read_html_report();
         assert_eq!(
@@ -98,7 +88,7 @@ fn failure_is_reported_even_if_the_html_report_cannot_be_written() {
     let binary = SampleBinaryCopy::create();
     // Put a file where the folder for reports should be.
     std::fs::write(binary.dir().join("pictures"), "").unwrap();
-    capture_output(binary.command().args(["--exact", "panics"])).assert_failed_with(&[
+    binary.run("panics", &[]).assert_failed_with(&[
         "cannot write ",
         "pictures: ",
         "thread \"panics\": expected one leader, got none",

@@ -14,7 +14,7 @@ mod support;
 use harness::{LeakPolicy, SimulatedRun, TestRun, TrustLevel};
 use std::path::Path;
 use std::time::Duration;
-use support::{RunOutput, SampleBinaryCopy, capture_output, run_sample, sample_command};
+use support::{RunOutput, SampleBinaryCopy, line_of, run_sample, sample_command};
 
 const SAMPLE_FILE: &str = "tools/testing/harness/tests/sample/main.rs";
 
@@ -32,11 +32,7 @@ const SNAPSHOT_SAMPLES: [&str; 6] = [
 /// Simulates a sample that fails. The binary is a copy, because its reports must not be overwritten
 /// by another test's.
 fn simulate(binary: &SampleBinaryCopy, test: &str) -> RunOutput {
-    let mut command = binary.command();
-    command.args(["--exact", test]);
-    command.env("LAB_SIM", "1");
-    command.env("LAB_STRICT", "1");
-    let output = capture_output(&mut command);
+    let output = binary.run(test, &[("LAB_SIM", "1"), ("LAB_STRICT", "1")]);
     output.assert_failed_with(&[]);
     output
 }
@@ -58,13 +54,6 @@ fn evidence_in(text: &str) -> Vec<String> {
     lines
         .map(|line| Vec::from_iter(line.split_whitespace()).join(" "))
         .collect()
-}
-
-/// Returns the number of the last line of the samples' source that is `statement`.
-fn line_of(statement: &str) -> usize {
-    let lines = (1..).zip(include_str!("sample/main.rs").lines());
-    let matches = lines.filter(|(_, line)| line.trim() == statement);
-    matches.last().unwrap().0
 }
 
 /// Asserts that the evidence has an event with the text `event`, and with `location` in brackets.
@@ -192,12 +181,9 @@ fn panic_lists_the_code_that_led_to_it_and_no_other() {
     });
     let binary = SampleBinaryCopy::create();
     // The seeds interleave the threads in different ways.
-    for seed in 1..=5 {
-        let mut command = binary.command();
-        command.args(["--exact", "panics_after_a_wakeup"]);
-        command.env("LAB_SIM", "1");
-        command.env("LAB_SEED", seed.to_string());
-        let text = capture_output(&mut command).text;
+    for seed in ["1", "2", "3", "4", "5"] {
+        let env = [("LAB_SIM", "1"), ("LAB_SEED", seed)];
+        let text = binary.run("panics_after_a_wakeup", &env).text;
         let listed = listed_functions(&text, "code that ran just before");
         assert_eq!(listed, expected, "{text}");
     }
@@ -206,11 +192,8 @@ fn panic_lists_the_code_that_led_to_it_and_no_other() {
 #[test]
 fn no_code_is_listed_if_the_traced_replay_is_a_different_run() {
     let binary = SampleBinaryCopy::create();
-    let mut command = binary.command();
-    command.args(["--exact", "panics_later_in_each_run"]);
-    command.env("LAB_SIM", "1");
-    command.env("TMPDIR", binary.dir());
-    let output = capture_output(&mut command);
+    let env = [("LAB_SIM", "1"), ("TMPDIR", binary.dir().to_str().unwrap())];
+    let output = binary.run("panics_later_in_each_run", &env);
     output.assert_failed_with(&["is missing"]);
     assert!(!output.text.contains("code that ran"), "{}", output.text);
 }

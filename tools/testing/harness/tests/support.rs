@@ -193,6 +193,13 @@ pub fn isolated_command(program: impl AsRef<Path>) -> Command {
     command
 }
 
+/// Returns the number of the last line of the samples' source that is `statement`.
+pub fn line_of(statement: &str) -> usize {
+    let lines = (1..).zip(include_str!("sample/main.rs").lines());
+    let matches = lines.filter(|(_, line)| line.trim() == statement);
+    matches.last().unwrap().0
+}
+
 /// Runs one sample test with these environment variables.
 pub fn run_sample(test: &str, env: &EnvVars<'_>) -> RunOutput {
     capture_output(sample_command(&["--exact", test]).envs(env.iter().copied()))
@@ -331,6 +338,12 @@ impl SampleBinaryCopy {
         let mut command = isolated_command(self.binary());
         command.env("CARGO_TARGET_DIR", self.dir());
         command
+    }
+
+    /// Like [`run_sample`], with this copy.
+    pub fn run(&self, test: &str, env: &EnvVars<'_>) -> RunOutput {
+        let mut command = self.command();
+        capture_output(command.args(["--exact", test]).envs(env.iter().copied()))
     }
 
     /// Returns the sorted file names of the HTML reports that this copy has written.
