@@ -2,9 +2,7 @@
 
 use crate::paths::{CodePath, find_paths};
 use crate::resolve::ImportResolver;
-use crate::tokens::{
-    Token, TokenKind, find_module_body, is_path_separator, token_text_at, tokenize,
-};
+use crate::tokens::{Token, find_module_body, is_path_separator, token_text_at, tokenize};
 use crate::violation::{Rule, Violation, ViolationOrigin};
 use std::ops::Range;
 
@@ -174,7 +172,7 @@ fn check_keyword_or_attribute_name(
     is_forbidden_unsafe: fn(&[Token], usize) -> bool,
 ) -> Option<ForbiddenUse> {
     let token = &tokens[i];
-    if token.kind != TokenKind::Word {
+    if !token.is_word {
         return None;
     }
     let rule = match token_text_at(tokens, i) {

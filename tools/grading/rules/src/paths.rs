@@ -1,6 +1,6 @@
 //! Extracts paths, such as `std::sync::Arc`, from a list of tokens.
 
-use crate::tokens::{Token, TokenKind, is_path_separator, token_text_at, token_text_before};
+use crate::tokens::{Token, is_path_separator, token_text_at, token_text_before};
 
 /// The maximum number of segments that are kept from an imported path, counting from its end. No
 /// path in `std` is this long.
@@ -32,7 +32,7 @@ pub(crate) fn find_paths(tokens: &[Token]) -> Vec<CodePath<'_>> {
         let previous = token_text_before(tokens, i, 1);
         let is_field = previous == "." && token_text_before(tokens, i, 2) != ".";
         let is_metavariable = previous == "$";
-        if tokens[i].kind != TokenKind::Word || is_field || is_metavariable {
+        if !tokens[i].is_word || is_field || is_metavariable {
             i += 1;
         } else if text == "use" || (text == "crate" && previous == "extern") {
             i = parse_use_tree(tokens, i + 1, &mut paths);
@@ -66,7 +66,7 @@ fn parse_non_import_path(tokens: &[Token], first_token: usize) -> CodePath<'_> {
 
 fn word_at(tokens: &[Token], i: usize) -> Option<&str> {
     let token = tokens.get(i)?;
-    (token.kind == TokenKind::Word).then(|| token.identifier())
+    token.is_word.then(|| token.identifier())
 }
 
 /// The last name of an import in a `use` declaration, such as `Arc` in `use std::sync::Arc`.

@@ -368,22 +368,15 @@ fn expansions_of_library_macros_are_allowed() {
 
 #[test]
 fn expansion_without_the_module_is_an_error() {
-    assert_eq!(
-        check_expanded("server.rs", "mod common { }"),
-        Err(UnsearchableExpansion)
-    );
-    assert_eq!(
-        check_expanded("server.rs", "mod server { ' }"),
-        Err(UnsearchableExpansion)
-    );
-    assert_eq!(
-        check_expanded("server.rs", "mod server;"),
-        Err(UnsearchableExpansion)
-    );
-    assert_eq!(
-        check_expanded("server.rs", "mod common { mod server { } }"),
-        Err(UnsearchableExpansion)
-    );
+    for expanded in [
+        "mod common { }",
+        "mod server { ' }",
+        "mod server;",
+        "mod common { mod server { } }",
+    ] {
+        let result = check_expanded("server.rs", expanded);
+        assert_eq!(result, Err(UnsearchableExpansion), "{expanded}");
+    }
 }
 
 #[test]

@@ -6,7 +6,9 @@ use std::ops::Range;
 
 /// One token of Rust code. Unlike in `proc_macro2`, each bracket is a token of its own.
 pub(crate) struct Token {
-    pub(crate) kind: TokenKind,
+    /// Whether the token is a keyword or an identifier. The name of a lifetime or label does not
+    /// count, so that `'static` is not mistaken for the keyword.
+    pub(crate) is_word: bool,
     /// The token's exact source text. It includes any `r#` prefix, so the identifier `r#static`
     /// differs from the keyword `static`.
     text: String,
@@ -14,16 +16,6 @@ pub(crate) struct Token {
     pub(crate) line: usize,
     /// Whether the token is inside `#[...]` or `#![...]`.
     pub(crate) is_in_attribute: bool,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum TokenKind {
-    /// A keyword or an identifier.
-    Word,
-    Literal,
-    /// An operator character or a bracket. The name of a lifetime or label also counts as
-    /// punctuation, so that `'static` is not mistaken for the keyword.
-    Punctuation,
 }
 
 impl Token {
@@ -146,8 +138,8 @@ fn flatten_token_trees(stream: TokenStream) -> Vec<Token> {
     }];
     while let Some(current) = stack.last_mut() {
         let is_in_attribute = current.is_in_attribute;
-        let new_token = |kind, text, line| Token {
-            kind,
+        let new_token = |text, line| Token {
+            is_word: false,
             text,
             line,
             is_in_attribute,
@@ -155,11 +147,7 @@ fn flatten_token_trees(stream: TokenStream) -> Vec<Token> {
         let Some(tree) = current.remaining.next() else {
             if !current.closing_bracket.is_empty() {
                 let bracket = current.closing_bracket.to_string();
-                tokens.push(new_token(
-                    TokenKind::Punctuation,
-                    bracket,
-                    current.closing_line,
-                ));
+                tokens.push(new_token(bracket, current.closing_line));
             }
             stack.pop();
             continue;
@@ -178,8 +166,7 @@ fn flatten_token_trees(stream: TokenStream) -> Vec<Token> {
                     || (previous == "!" && token_text_before(&tokens, tokens.len(), 2) == "#");
                 let starts_attribute = opening_bracket == "[" && follows_hash;
                 if !opening_bracket.is_empty() {
-                    let bracket = opening_bracket.to_string();
-                    tokens.push(new_token(TokenKind::Punctuation, bracket, line));
+                    tokens.push(new_token(opening_bracket.to_string(), line));
                 }
                 stack.push(OpenBracketGroup {
                     remaining: group.stream().into_iter(),
@@ -190,20 +177,13 @@ fn flatten_token_trees(stream: TokenStream) -> Vec<Token> {
             }
             TokenTree::Ident(ident) => {
                 let is_lifetime = previous == "'";
-                let kind = if is_lifetime {
-                    TokenKind::Punctuation
-                } else {
-                    TokenKind::Word
-                };
-                tokens.push(new_token(kind, ident.to_string(), line));
+                tokens.push(Token {
+                    is_word: !is_lifetime,
+                    ..new_token(ident.to_string(), line)
+                });
             }
-            TokenTree::Punct(punct) => {
-                let text = punct.as_char().to_string();
-                tokens.push(new_token(TokenKind::Punctuation, text, line));
-            }
-            TokenTree::Literal(literal) => {
-                tokens.push(new_token(TokenKind::Literal, literal.to_string(), line));
-            }
+            TokenTree::Punct(punct) => tokens.push(new_token(punct.as_char().to_string(), line)),
+            TokenTree::Literal(literal) => tokens.push(new_token(literal.to_string(), line)),
         }
     }
     tokens
