@@ -119,7 +119,7 @@ impl GradingJob {
 
     /// Grades the submission at `path`, prints the result and exits the process.
     pub fn grade_and_exit(self: Arc<GradingJob>, path: &Path) -> ! {
-        let started_threads = self.spawn_watchdog();
+        let started_threads = self.spawn_thread("watchdog", GradingJob::enforce_deadline);
         if let Err(error) = started_threads.and_then(|()| self.spawn_signal_handler()) {
             self.exit_without_score(&error);
         }
@@ -136,27 +136,22 @@ impl GradingJob {
         }
     }
 
-    fn spawn_watchdog(self: &Arc<GradingJob>) -> Result<()> {
+    fn spawn_thread(self: &Arc<GradingJob>, name: &str, run: fn(&GradingJob)) -> Result<()> {
         let job = self.clone();
         thread::Builder::new()
-            .name("watchdog".to_string())
-            .spawn(move || job.enforce_deadline())
+            .name(name.to_string())
+            .spawn(move || run(&job))
             .context("cannot start a thread")?;
         Ok(())
     }
 
     /// Starts a thread that cleans up and exits on a termination signal.
     fn spawn_signal_handler(self: &Arc<GradingJob>) -> Result<()> {
-        let job = self.clone();
-        thread::Builder::new()
-            .name("signals".to_string())
-            .spawn(move || {
-                if job.signals.lock().forever().next().is_some() {
-                    job.exit_without_score(&anyhow!("it was interrupted"));
-                }
-            })
-            .context("cannot start a thread")?;
-        Ok(())
+        self.spawn_thread("signals", |job| {
+            if job.signals.lock().forever().next().is_some() {
+                job.exit_without_score(&anyhow!("it was interrupted"));
+            }
+        })
     }
 
     /// Grades the submission and records the results in the scoreboard.

@@ -85,7 +85,7 @@ fn describe_external_exit_cause(status: ExitStatus, output: &str) -> Option<Stri
     }
 }
 
-fn contains_any(text: &str, messages: &[&str]) -> bool {
+pub fn contains_any(text: &str, messages: &[&str]) -> bool {
     messages.iter().any(|message| text.contains(message))
 }
 

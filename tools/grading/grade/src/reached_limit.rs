@@ -4,7 +4,7 @@
 //! use more of both. A simulation does the same work on every machine. Reaching a limit therefore
 //! counts against a submission only in simulation, or if the test cannot be simulated.
 
-use crate::machine_failure::SPAWN_FAILURE_MESSAGES;
+use crate::machine_failure::{SPAWN_FAILURE_MESSAGES, contains_any};
 use crate::options::Options;
 use harness::TestFailure;
 use harness::record::actions::Steps;
@@ -35,11 +35,10 @@ impl ReachedLimit {
             TestFailure::Ended { .. } => output,
             TestFailure::NotStarted(_) | TestFailure::Hung(_) => return None,
         };
-        let has_any = |messages: &[&str]| messages.iter().any(|message| text.contains(message));
-        if has_any(&OUT_OF_MEMORY_MESSAGES) {
+        if contains_any(text, &OUT_OF_MEMORY_MESSAGES) {
             let mib = options.memory;
             Some(ReachedLimit::Memory { mib })
-        } else if has_any(&SPAWN_FAILURE_MESSAGES) {
+        } else if contains_any(text, &SPAWN_FAILURE_MESSAGES) {
             let count = options.processes;
             Some(ReachedLimit::Threads { count })
         } else {
@@ -55,13 +54,18 @@ impl ReachedLimit {
         if let TestFailure::Failed { message: own, .. } = failure {
             message += &format!("\n{own}");
         }
-        TestFailure::Failed {
-            message,
-            mistake: None,
-            drawing: None,
-            acts: Steps::NONE,
-            lacks_threads: false,
-        }
+        failure_with_message(&message)
+    }
+}
+
+/// Returns a failure as a test would report it, without a diagnosis or a failure report.
+pub fn failure_with_message(message: &str) -> TestFailure {
+    TestFailure::Failed {
+        message: message.to_string(),
+        mistake: None,
+        drawing: None,
+        acts: Steps::NONE,
+        lacks_threads: false,
     }
 }
 
@@ -106,15 +110,9 @@ mod tests {
     #[test]
     fn output_does_not_explain_any_other_failure() {
         let output = "memory allocation of 8 bytes failed";
-        let reported = |message: &str| TestFailure::Failed {
-            message: message.to_string(),
-            mistake: None,
-            drawing: None,
-            acts: Steps::NONE,
-            lacks_threads: false,
-        };
-        assert_eq!(find(&reported("get wrong value"), output), None);
-        assert_eq!(find(&reported("failed to spawn thread"), output), THREADS);
+        let find_reported = |message| find(&failure_with_message(message), output);
+        assert_eq!(find_reported("get wrong value"), None);
+        assert_eq!(find_reported("failed to spawn thread"), THREADS);
         assert_eq!(find(&TestFailure::Hung(Duration::ZERO), output), None);
     }
 }

@@ -20,10 +20,9 @@ use std::time::Duration;
 /// solution that starts a thread for each RPC.
 pub const MIN_REAL_TIME_THREAD_LIMIT: u64 = 300;
 
-/// The result of one test process, and the text that it printed. `P` is the type that holds the
-/// details of a passed test.
-pub struct TestOutput<P> {
-    pub result: Result<P, TestFailure>,
+/// The result of one test process, and the text that it printed.
+pub struct TestOutput {
+    pub result: Result<TestPass, TestFailure>,
     /// The process's output. If it was very long, the middle is missing.
     pub output: String,
     /// Whether the test failed because the simulator could not run the code.
@@ -31,7 +30,6 @@ pub struct TestOutput<P> {
 }
 
 /// Runs the tests in one binary in the sandbox.
-#[derive(Clone, Copy)]
 pub struct TestRunner<'a> {
     pub options: &'a Options,
     /// The workspace copy in which the submission was built.
@@ -76,7 +74,7 @@ impl TestRunner<'_> {
         function: &str,
         timeout: Duration,
         seed: Option<u64>,
-    ) -> Result<TestOutput<PassedRun>> {
+    ) -> Result<TestOutput> {
         let simulation = seed.map(|seed| SimulatedRun {
             seed,
             ..SimulatedRun::default()
@@ -84,16 +82,7 @@ impl TestRunner<'_> {
         let leak_policy = LeakPolicy::for_test(function, false);
         let finished = self.run_sandboxed(function, timeout, simulation, leak_policy);
         reaper::kill_descendants();
-        let TestOutput {
-            result,
-            output,
-            is_simulator_limit,
-        } = finished?;
-        Ok(TestOutput {
-            result: result.map(|pass| passed_run_with_notes(self.options.part.lab(), pass)),
-            output,
-            is_simulator_limit,
-        })
+        finished
     }
 
     /// Measures the submission's efficiency, and returns one sentence for each metric that is far
@@ -179,7 +168,7 @@ impl TestRunner<'_> {
         timeout: Duration,
         simulation: Option<SimulatedRun>,
         leak_policy: LeakPolicy,
-    ) -> Result<TestOutput<TestPass>> {
+    ) -> Result<TestOutput> {
         let existing_threads = harness::user_thread_count(self.uid_that_runs_tests());
         let mut command = sandbox::sandboxed_command(&SandboxPolicy {
             kind: ProcessKind::Test,
@@ -226,7 +215,7 @@ pub fn part_uses_snapshots(part: LabPart) -> bool {
 
 /// Converts the harness's result for a passed test to a [`PassedRun`]. If the test sent
 /// suspiciously few RPCs, the first note in the result asks an instructor to review the code.
-fn passed_run_with_notes(lab: Lab, pass: TestPass) -> PassedRun {
+pub fn passed_run_with_notes(lab: Lab, pass: TestPass) -> PassedRun {
     let mut notes = Vec::new();
     if pass.line.is_some_and(|stats| has_too_few_rpcs(lab, &stats)) {
         let message = format!("fewer RPCs than operations: {REVIEW_MARKER}");

@@ -6,6 +6,7 @@
 
 use super::compiler_errors;
 use super::sandboxed_cargo::COMPILER_MEMORY_BYTES;
+use crate::machine_failure::contains_any;
 use crate::results::Reason;
 use crate::sandbox::{self, MAX_COMPILER_FILE_BYTES};
 
@@ -68,10 +69,10 @@ impl BuildFailure {
     /// case, `explain` receives a clause that names the limit, and returns the message for the
     /// student.
     pub fn from_compiler_crash(output: &str, explain: impl FnOnce(&str) -> String) -> BuildFailure {
-        let cause = match CompilerLimit::find_exceeded(output) {
-            Some(limit) => match limit.describe_lower_system_limit() {
+        let cause = match find_exceeded_limit(output) {
+            Some(limit) => match limit.lower_system_limit {
                 Some(cause) => cause,
-                None => return BuildFailure::Source(explain(&limit.describe()).into()),
+                None => return BuildFailure::Source(explain(&limit.description).into()),
             },
             None => describe_machine_failure(output).to_string(),
         };
@@ -94,56 +95,36 @@ pub fn describe_machine_failure(output: &str) -> &'static str {
     }
 }
 
-/// A limit that a submission can make the compiler exceed.
-#[derive(Clone, Copy)]
-enum CompilerLimit {
-    Memory,
-    FileSize,
-    Stack,
+/// A limit that the compiler exceeded, and that a submission can make it exceed.
+struct ExceededLimit {
+    /// A clause that says that the compiler exceeded this limit.
+    description: String,
+    /// The system's own limit on this resource, such as a `ulimit`, if it is lower than the
+    /// grader's limit. In that case, the compiler's failure is not the submission's fault.
+    lower_system_limit: Option<String>,
 }
 
-impl CompilerLimit {
-    fn find_exceeded(output: &str) -> Option<CompilerLimit> {
-        let is_out_of_memory = OUT_OF_MEMORY_MESSAGES
-            .iter()
-            .any(|message| output.contains(message));
-        if output.contains("SIGXFSZ") {
-            Some(CompilerLimit::FileSize)
-        } else if output.contains("overflowed its stack") {
-            Some(CompilerLimit::Stack)
-        } else if output.contains("SIGABRT") && is_out_of_memory {
-            Some(CompilerLimit::Memory)
-        } else {
-            None
-        }
-    }
-
-    /// Returns a clause that says that the compiler exceeded this limit.
-    fn describe(self) -> String {
-        match self {
-            CompilerLimit::Memory => format!(
-                "the compiler needed more than {} GiB of memory",
-                COMPILER_MEMORY_BYTES >> 30
-            ),
-            CompilerLimit::FileSize => format!(
-                "the compiler had to write a file of more than {} MiB",
-                MAX_COMPILER_FILE_BYTES >> 20
-            ),
-            CompilerLimit::Stack => {
-                "it is nested so deeply that the compiler overflowed its stack".to_string()
-            }
-        }
-    }
-
-    /// Describes the system's own limit on this resource, such as a `ulimit`, if it is lower than
-    /// the grader's limit. In that case, the compiler's failure is not the submission's fault.
-    fn describe_lower_system_limit(self) -> Option<String> {
-        match self {
-            CompilerLimit::Memory => sandbox::describe_lower_memory_limit(COMPILER_MEMORY_BYTES),
-            CompilerLimit::FileSize => sandbox::describe_lower_file_limit(MAX_COMPILER_FILE_BYTES),
+fn find_exceeded_limit(output: &str) -> Option<ExceededLimit> {
+    if output.contains("SIGXFSZ") {
+        let mib = MAX_COMPILER_FILE_BYTES >> 20;
+        Some(ExceededLimit {
+            description: format!("the compiler had to write a file of more than {mib} MiB"),
+            lower_system_limit: sandbox::describe_lower_file_limit(MAX_COMPILER_FILE_BYTES),
+        })
+    } else if output.contains("overflowed its stack") {
+        Some(ExceededLimit {
+            description: "it is nested so deeply that the compiler overflowed its stack".into(),
             // The compiler sets the size of its own stack.
-            CompilerLimit::Stack => None,
-        }
+            lower_system_limit: None,
+        })
+    } else if output.contains("SIGABRT") && contains_any(output, &OUT_OF_MEMORY_MESSAGES) {
+        let gib = COMPILER_MEMORY_BYTES >> 30;
+        Some(ExceededLimit {
+            description: format!("the compiler needed more than {gib} GiB of memory"),
+            lower_system_limit: sandbox::describe_lower_memory_limit(COMPILER_MEMORY_BYTES),
+        })
+    } else {
+        None
     }
 }
 

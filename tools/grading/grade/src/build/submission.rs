@@ -211,19 +211,12 @@ impl Builder<'_> {
                 .executable_path(target)
                 .with_context(|| format!("cargo did not report a binary for {target}"))
         };
+        let find_optional = |target: Option<String>| target.as_deref().map(find_binary).transpose();
         Ok(BuildOutcome::Built(SubmissionBinaries {
             tests: find_binary(GRADED_TEST_TARGET)?,
             hidden_tests: None,
-            hunt: self
-                .hunt_package()
-                .as_deref()
-                .map(find_binary)
-                .transpose()?,
-            cost: self
-                .cost_package()
-                .as_deref()
-                .map(find_binary)
-                .transpose()?,
+            hunt: find_optional(self.hunt_package())?,
+            cost: find_optional(self.cost_package())?,
         }))
     }
 

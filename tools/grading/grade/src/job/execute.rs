@@ -12,11 +12,11 @@ use crate::plan::{
 use crate::reached_limit::ReachedLimit;
 use crate::report::reproduce;
 use crate::results::{PassedRun, Reason};
-use crate::runner::{TestOutput, TestRunner};
+use crate::runner::{TestOutput, TestRunner, passed_run_with_notes};
 use crate::sanitize::{quote_failure, quote_output, summarize_message, truncate_failure};
 use crate::time_budget;
 use anyhow::{Context, Result};
-use harness::{CAN_SIMULATE, FAILED_LINE_PREFIX, TestFailure};
+use harness::{CAN_SIMULATE, FAILED_LINE_PREFIX, TestFailure, TestPass};
 use lab::{GradedTest, STUDENT_FILES};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -249,7 +249,7 @@ impl GradingJob {
             } = runner.run_test(test.function, timeout, Some(seed))?;
             match result {
                 Ok(pass) => {
-                    let pass = withhold_hidden_notes(&self.options, test, pass);
+                    let pass = explain_pass(&self.options, test, pass);
                     print_notes_of_passed_run(&pass);
                     combined.stats = pass.stats;
                     combined.notes.extend(pass.notes);
@@ -365,7 +365,7 @@ fn run_in_real_time(
     let pause = pause_monitor.finish();
     let failure = match result {
         Ok(pass) => {
-            let pass = withhold_hidden_notes(runner.options, test, pass);
+            let pass = explain_pass(runner.options, test, pass);
             let seconds = pass.stats.map_or(0.0, |stats| stats.seconds);
             print_line(&format!("passed in {seconds:.1} s"));
             print_notes_of_passed_run(&pass);
@@ -426,7 +426,9 @@ fn explain_failure(
     }
 }
 
-fn withhold_hidden_notes(options: &Options, test: &GradedTest, mut pass: PassedRun) -> PassedRun {
+/// Returns as much about a pass of `test` as students may see.
+fn explain_pass(options: &Options, test: &GradedTest, pass: TestPass) -> PassedRun {
+    let mut pass = passed_run_with_notes(options.part.lab(), pass);
     if !may_show_messages(options, test) {
         pass.notes.clear();
     }
@@ -458,8 +460,8 @@ fn print_notes_of_passed_run(pass: &PassedRun) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::reached_limit::failure_with_message;
     use crate::sanitize::truncate_output;
-    use harness::record::actions::Steps;
 
     const DIAGNOSIS: &str = "\
 Why: double vote. Server 1 voted for two candidates in term 4.
@@ -478,13 +480,7 @@ Why: double vote. Server 1 voted for two candidates in term 4.
             let test_output = format!(
                 "Test (2A): title ...\n{debug_output}{FAILED_LINE_PREFIX} after 1.0 s -- {message}"
             );
-            let failure = TestFailure::Failed {
-                message,
-                mistake: None,
-                drawing: None,
-                acts: Steps::NONE,
-                lacks_threads: false,
-            };
+            let failure = failure_with_message(&message);
             let reason = failure_reason_with_test_output(&failure, &test_output);
 
             let printed = quote_failure(&reason.output).replace("    | ", "");
