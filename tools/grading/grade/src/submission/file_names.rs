@@ -2,21 +2,18 @@
 
 use std::path::{Component, Path, PathBuf};
 
-/// The extensions of the archive formats that the grader can read.
-const SUPPORTED_ARCHIVE_EXTENSIONS: [&str; 4] = [".tar", ".tar.gz", ".tgz", ".zip"];
-
-/// The extensions of archive formats that the grader cannot read. It recognizes them so that its
-/// error message can name the format.
-const UNSUPPORTED_ARCHIVE_EXTENSIONS: [&str; 9] = [
-    ".7z", ".rar", ".xz", ".txz", ".bz2", ".tbz2", ".zst", ".z", ".lz4",
+/// The extensions of archives. The grader can read only the first four formats, and recognizes the
+/// others so that its error message can name the format.
+const ARCHIVE_EXTENSIONS: [&str; 13] = [
+    ".tar", ".tar.gz", ".tgz", ".zip", ".7z", ".rar", ".xz", ".txz", ".bz2", ".tbz2", ".zst", ".z",
+    ".lz4",
 ];
 
 /// Returns whether `name` has the extension of an archive, even one that the grader cannot read.
 pub fn is_archive(name: &str) -> bool {
     let name = name.to_lowercase();
-    SUPPORTED_ARCHIVE_EXTENSIONS
+    ARCHIVE_EXTENSIONS
         .iter()
-        .chain(&UNSUPPORTED_ARCHIVE_EXTENSIONS)
         .any(|extension| name.ends_with(extension))
 }
 
