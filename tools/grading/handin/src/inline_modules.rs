@@ -215,16 +215,23 @@ mod tests {
     use crate::atomic_write::write_atomically;
     use proc_macro2::TokenStream;
 
-    /// Creates a temporary directory that contains the given paths and texts.
-    fn create_workspace(files: &[(&str, &str)]) -> tempfile::TempDir {
+    const RAFT_PATH: &str = "raft/src/raft.rs";
+
+    /// Inlines the modules of raft.rs in a workspace that contains the given paths and texts.
+    fn inline(files: &[(&str, &str)]) -> Result<String> {
         let workspace = tempfile::tempdir().unwrap();
         for (path, text) in files {
             write_atomically(&workspace.path().join(path), text).unwrap();
         }
-        workspace
+        read_with_inlined_modules(workspace.path(), RAFT_PATH)
     }
 
-    const RAFT_PATH: &str = "raft/src/raft.rs";
+    #[track_caller]
+    fn assert_splits_into(inlined: &str, expected: &[(&str, &str)]) {
+        let split = split_inlined_modules(RAFT_PATH, inlined);
+        let files = Vec::from_iter(split.iter().map(|(path, text)| (&**path, &**text)));
+        assert_eq!(files, expected);
+    }
 
     #[test]
     fn splitting_restores_the_inlined_files() {
@@ -241,18 +248,13 @@ mod tests {
             ("raft/src/raft/election/timer.rs", "fn tick() {}\n"),
             ("raft/src/raft/log/entry.rs", "struct Entry;\n"),
         ];
-        let inlined =
-            read_with_inlined_modules(create_workspace(&files).path(), RAFT_PATH).unwrap();
+        let inlined = inline(&files).unwrap();
         assert!(inlined.parse::<TokenStream>().is_ok(), "{inlined}");
         for (_, text) in files {
             let last = text.lines().last().unwrap();
             assert_eq!(inlined.matches(last).count(), 1, "{last} in {inlined}");
         }
-        let split = split_inlined_modules(RAFT_PATH, &inlined);
-        assert_eq!(
-            split,
-            files.map(|(path, text)| (path.to_string(), text.to_string()))
-        );
+        assert_splits_into(&inlined, &files);
     }
 
     #[test]
@@ -268,8 +270,7 @@ mod tests {
             ("raft/src/other.rs", "const B: u8 = 2;\n"),
             ("raft/src/raft/try.rs", ""),
         ];
-        let inlined =
-            read_with_inlined_modules(create_workspace(&files).path(), RAFT_PATH).unwrap();
+        let inlined = inline(&files).unwrap();
         let expected = [
             (
                 RAFT_PATH,
@@ -281,10 +282,7 @@ mod tests {
             ("raft/src/raft/b/other.rs", "const B: u8 = 2;\n"),
             ("raft/src/raft/try.rs", "\n"),
         ];
-        assert_eq!(
-            split_inlined_modules(RAFT_PATH, &inlined),
-            expected.map(|(path, text)| (path.to_string(), text.to_string()))
-        );
+        assert_splits_into(&inlined, &expected);
     }
 
     #[test]
@@ -293,12 +291,8 @@ mod tests {
             (RAFT_PATH, "fn é() {\nmod a;\n"),
             ("raft/src/raft/a.rs", "fn vote() {}\n"),
         ];
-        let inlined =
-            read_with_inlined_modules(create_workspace(&files).path(), RAFT_PATH).unwrap();
-        assert_eq!(
-            split_inlined_modules(RAFT_PATH, &inlined),
-            files.map(|(path, text)| (path.to_string(), text.to_string()))
-        );
+        let inlined = inline(&files).unwrap();
+        assert_splits_into(&inlined, &files);
     }
 
     #[test]
@@ -309,27 +303,16 @@ mod tests {
             "' // cannot be split into tokens\nmod a;",
             "mod a { }\nmod b;",
         ] {
-            let workspace = create_workspace(&[(RAFT_PATH, text)]);
-            assert_eq!(
-                read_with_inlined_modules(workspace.path(), RAFT_PATH).unwrap(),
-                text
-            );
-            assert_eq!(
-                split_inlined_modules(RAFT_PATH, text),
-                [(RAFT_PATH.to_string(), text.to_string())]
-            );
+            assert_eq!(inline(&[(RAFT_PATH, text)]).unwrap(), text);
+            assert_splits_into(text, &[(RAFT_PATH, text)]);
         }
     }
 
     #[test]
     fn module_that_includes_itself_is_rejected() {
         let files = [(RAFT_PATH, "#[path = \"raft.rs\"]\nmod a;\n")];
-        assert!(
-            read_with_inlined_modules(create_workspace(&files).path(), RAFT_PATH)
-                .unwrap_err()
-                .to_string()
-                .contains("modules deep")
-        );
+        let error = inline(&files).unwrap_err().to_string();
+        assert!(error.contains("modules deep"), "{error}");
     }
 
     /// The comments that mark inlined modules cannot make the grader create a file outside the
@@ -348,10 +331,7 @@ mod tests {
             let text = format!(
                 "mod a{MODULE_START_MARKER}{path}\nfn f() {{}}\n{MODULE_END_MARKER}{path}\n"
             );
-            assert_eq!(
-                split_inlined_modules(RAFT_PATH, &text),
-                [(RAFT_PATH.to_string(), text)]
-            );
+            assert_splits_into(&text, &[(RAFT_PATH, &text)]);
         }
         let unterminated = format!("mod a{MODULE_START_MARKER}raft/src/raft/a.rs\nfn f() {{}}\n");
         assert_eq!(split_inlined_modules(RAFT_PATH, &unterminated).len(), 1);

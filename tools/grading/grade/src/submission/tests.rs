@@ -127,6 +127,13 @@ fn assert_accepted(bytes: &[u8], expected_remark: &str) {
     }
 }
 
+/// Asserts that `submission` is accepted, and has only raft.rs with its placeholder text.
+#[track_caller]
+fn assert_has_only_raft(submission: Result<Submission, String>) {
+    let files = submission.unwrap().solution.files;
+    assert_eq!(files, [(&STUDENT_FILES[0], "// raft.rs\n".to_string())]);
+}
+
 /// Asserts that `bytes` is rejected for Lab 3, with a one-line message that contains `expected`.
 #[track_caller]
 fn assert_rejected(bytes: &[u8], expected: &str) {
@@ -229,11 +236,7 @@ fn lab_2_accepts_raft_alone_or_a_whole_workspace() {
         with_copies.into_bytes(),
         zip_one_file("raft.rs", b"// raft.rs\n"),
     ] {
-        let files = read_submission_from_bytes(&bytes, Lab::Two)
-            .unwrap()
-            .solution
-            .files;
-        assert_eq!(files, [(&STUDENT_FILES[0], "// raft.rs\n".to_string())]);
+        assert_has_only_raft(read_submission_from_bytes(&bytes, Lab::Two));
     }
 }
 
@@ -243,19 +246,9 @@ fn a_submission_for_lab_3_serves_for_lab_2_but_not_the_reverse() {
         TarBuilder::complete_submission(),
         TarBuilder::with_paths(|file| format!("me/{}", file.name)),
     ] {
-        let archive = tempfile::Builder::new()
-            .prefix("lab3")
-            .suffix(".tar")
-            .tempfile()
-            .unwrap();
-        fs::write(&archive, lab_3.into_bytes()).unwrap();
-        let paths = [archive.path().to_path_buf()];
-        let files = read_submission(&paths, Lab::Two)
-            .unwrap()
-            .unwrap()
-            .solution
-            .files;
-        assert_eq!(files, [(&STUDENT_FILES[0], "// raft.rs\n".to_string())]);
+        let dir = temp_dir_with_files(&[("lab3.tar", lab_3.into_bytes())]);
+        let paths = [dir.path().join("lab3.tar")];
+        assert_has_only_raft(read_submission(&paths, Lab::Two).unwrap());
         assert!(find_unused_code(&paths, Lab::Two).unwrap().is_empty());
     }
     let lab_2 = TarBuilder::empty().add_file("raft.rs", b"// raft.rs\n");
