@@ -1,6 +1,5 @@
 //! Writes the assessment tar that an instructor imports into Autolab.
 
-use crate::files::read_bytes;
 use crate::options::{Options, SCORE_REPORTING_MARGIN_SECS};
 use crate::{job, settings, writeup};
 use anyhow::{Context, Result, ensure};
@@ -80,5 +79,6 @@ fn read_handout(path: &Path) -> Result<AssessmentFile> {
          and \"._-\"",
         path.display()
     );
-    Ok(AssessmentFile::new(name, read_bytes(path)?))
+    let contents = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    Ok(AssessmentFile::new(name, contents))
 }

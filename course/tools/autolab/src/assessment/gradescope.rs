@@ -1,10 +1,9 @@
 //! Writes the autograder zip that an instructor uploads to Gradescope.
 
-use crate::files::read_bytes;
 use crate::job;
 use crate::options::Options;
 use anyhow::{Context, Result};
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::Write;
 use zip::write::{SimpleFileOptions, ZipWriter};
 
@@ -30,7 +29,9 @@ pub fn write_autograder_zip(options: &Options) -> Result<()> {
 
     let workspace = &options.grading.workspace;
     for script in ["setup.sh", "run_autograder"] {
-        let contents = read_bytes(&workspace.join(GRADESCOPE_SCRIPTS_DIR).join(script))?;
+        let path = workspace.join(GRADESCOPE_SCRIPTS_DIR).join(script);
+        let contents =
+            fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
         add_file(script, &contents, EXECUTABLE_FILE_MODE)?;
     }
     add_file(

@@ -6,7 +6,6 @@
 #![forbid(unsafe_code)]
 
 mod autolab;
-mod files;
 mod gradescope;
 mod job;
 mod options;

@@ -1,11 +1,11 @@
 //! Renders the assignment as the HTML page that Autolab shows to students. Autolab would serve a
 //! Markdown file only as a download.
 
-use crate::files::read_text;
 use crate::options::Options;
 use anyhow::{Context, Result};
 use grade::lab::LabPart;
 use pulldown_cmark::{Event, HeadingLevel, Parser, Tag, TagEnd, html};
+use std::fs;
 
 /// The HTML that precedes the assignment's text: the doctype, the character set and the style
 /// sheet.
@@ -67,7 +67,8 @@ fn describe_first_steps(options: &Options) -> String {
 
 /// Reads `docs/<name>.md` from the workspace.
 fn read_manual_page(options: &Options, name: &str) -> Result<String> {
-    read_text(&options.grading.workspace.join(format!("docs/{name}.md")))
+    let path = options.grading.workspace.join(format!("docs/{name}.md"));
+    fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))
 }
 
 /// Returns a sentence that states the points for full marks, and any extra credit.
