@@ -2,7 +2,8 @@
 //! the list is in this crate, which is optimized, and not in the harness.
 
 use crate::clock::elapsed;
-use std::sync::{Mutex, PoisonError};
+use crate::recording::lock;
+use std::sync::Mutex;
 use std::time::Duration;
 
 static CALLS: Mutex<PendingCalls> = Mutex::new(PendingCalls {
@@ -22,7 +23,7 @@ struct PendingCall {
 }
 
 fn with_calls<T>(f: impl FnOnce(&mut PendingCalls) -> T) -> T {
-    sim::unsimulated(|| f(&mut CALLS.lock().unwrap_or_else(PoisonError::into_inner)))
+    sim::unsimulated(|| f(&mut lock(&CALLS)))
 }
 
 /// Records that the test calls `function`, and returns the ID for [`end_solution_call`].

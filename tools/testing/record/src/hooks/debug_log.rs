@@ -2,13 +2,16 @@
 
 use crate::clock::elapsed;
 use crate::log_buffer::LogBuffer;
-use crate::recording::{RECORDING, lock};
+use crate::recording::lock;
 use lines::LogLine;
+use std::sync::Mutex;
 use std::time::Duration;
+
+static LOG: Mutex<LogBuffer> = Mutex::new(LogBuffer::new());
 
 /// Records a line of the debug log. In a simulation, call this inside [`sim::unsimulated`].
 pub fn push_log_line(line: LogLine) {
-    lock(&RECORDING.log).push(line);
+    lock(&LOG).push(line);
 }
 
 /// Records the line that `make_line` builds from the current time, unless logging has used up its
@@ -16,9 +19,9 @@ pub fn push_log_line(line: LogLine) {
 pub fn push_log_line_within_budget(make_line: impl FnOnce(Duration) -> LogLine) {
     let began_at = elapsed();
     // `make_line` may itself log, so it must run without the lock.
-    if lock(&RECORDING.log).admit_line(began_at) {
+    if lock(&LOG).admit_line(began_at) {
         let line = make_line(began_at);
-        let mut log = lock(&RECORDING.log);
+        let mut log = lock(&LOG);
         log.push(line);
         log.charge_time(elapsed() - began_at);
     }
@@ -27,5 +30,5 @@ pub fn push_log_line_within_budget(make_line: impl FnOnce(Duration) -> LogLine) 
 /// Returns a copy of the recorded debug log. In a simulation, call this inside
 /// [`sim::unsimulated`].
 pub fn recorded_log() -> LogBuffer {
-    lock(&RECORDING.log).clone()
+    lock(&LOG).clone()
 }

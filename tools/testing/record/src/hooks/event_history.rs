@@ -2,26 +2,29 @@
 
 use crate::actions::{Action, Steps};
 use crate::clock::elapsed;
-use crate::recording::{RECORDING, lock, with_cluster_events};
+use crate::recording::{lock, with_cluster_events};
+use std::sync::Mutex;
 use std::time::Duration;
+
+static STEPS: Mutex<Steps> = Mutex::new(Steps::NONE);
 
 /// Records an action as a step at the current time, so that the run can be replayed. Returns the
 /// index of the step.
 pub fn record_action(action: Action) -> usize {
     sim::trace(format_args!("{action}"));
-    sim::unsimulated(|| lock(&RECORDING.steps).push(elapsed(), action))
+    sim::unsimulated(|| lock(&STEPS).push(elapsed(), action))
 }
 
 /// Sets the duration of a recorded pause, stall or hold whose length was unknown when it began.
 /// `step_index` is the value that [`record_action`] returned.
 pub fn set_action_duration(step_index: usize, duration: Duration) {
-    sim::unsimulated(|| lock(&RECORDING.steps).set_duration(step_index, duration));
+    sim::unsimulated(|| lock(&STEPS).set_duration(step_index, duration));
 }
 
 /// Returns the actions recorded so far, with their times. In a simulation, call this inside
 /// [`sim::unsimulated`].
 pub fn recorded_steps() -> Steps {
-    lock(&RECORDING.steps).clone()
+    lock(&STEPS).clone()
 }
 
 /// Adds a line such as "the faults are over" to the event history. Use it for events that are
