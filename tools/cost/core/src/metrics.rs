@@ -6,7 +6,7 @@ use std::fmt;
 /// The range of each metric among the correct solutions, as a generated text file.
 ///
 /// Each line has the name of a setup such as "kvraft+snapshots", the run's size factor, a
-/// [`Metric::key`], a minimum and a maximum.
+/// [`Metric`], a minimum and a maximum.
 const REFERENCE_RANGES: &str = include_str!("../ranges");
 
 /// The factor by which a metric's value must be worse than that of every correct solution to count
@@ -23,7 +23,8 @@ const MUCH_WORSE_SPEEDUP_FACTOR: f64 = 1.5;
 /// run than at the start.
 const RETAINED_BYTES_TOLERANCE: f64 = 10.0;
 
-/// A quantity that `make cost` measures. The serialized names equal [`Metric::key`].
+/// A quantity that `make cost` measures. It displays as its serialized name, which also identifies
+/// it in the `ranges` file and in the output of `--lines`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Metric {
     #[serde(rename = "Operations")]
@@ -91,23 +92,13 @@ impl fmt::Display for ReferenceRange {
     }
 }
 
-impl Metric {
-    /// The metric's name in the `ranges` file and in the output of `--lines`.
-    pub(crate) fn key(self) -> &'static str {
-        match self {
-            Metric::Throughput => "Operations",
-            Metric::ConcurrencySpeedup => "AtOnce",
-            Metric::RpcsPerOperation => "Requests",
-            Metric::BytesPerOperation => "Bytes",
-            Metric::EntriesPerCommit => "Entries",
-            Metric::IdleBandwidth => "Idle",
-            Metric::SchedulerStepsPerOperation => "Steps",
-            Metric::PeakThreads => "Threads",
-            Metric::RetainedBytesPerOperation => "Memory",
-            Metric::CatchUpMillis => "CatchUp",
-        }
+impl fmt::Display for Metric {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(f)
     }
+}
 
+impl Metric {
     /// The metric's row heading in the table.
     pub(crate) fn label(self) -> &'static str {
         match self {
@@ -152,7 +143,7 @@ pub(crate) fn reference_range(
     scale: usize,
     metric: Metric,
 ) -> Option<ReferenceRange> {
-    let prefix = format!("{configuration} {scale} {} ", metric.key());
+    let prefix = format!("{configuration} {scale} {metric} ");
     let (min, max) = REFERENCE_RANGES
         .lines()
         .find_map(|line| line.strip_prefix(&prefix))?

@@ -12,7 +12,7 @@ const LABEL_COLUMN_WIDTH: usize = 36;
 pub(crate) fn print_machine_readable(configuration: &str, results: &ShortAndLongResults) {
     for (scale, measurements) in RUN_SCALES.iter().zip(results) {
         for MetricValue { metric, value, .. } in measurements {
-            println!("{configuration} {scale} {} {value:.3}", metric.key());
+            println!("{configuration} {scale} {metric} {value:.3}");
         }
     }
 }
