@@ -106,14 +106,10 @@ mod tests {
             (ProbeResult::Unreachable, false),
             (ProbeResult::Reachable, true),
         ] {
-            let watch = LeaderWatch {
-                is_leader: AtomicBool::new(true),
-                probes: Mutex::new(vec![
-                    ProbeResult::Reachable,
-                    other_server,
-                    ProbeResult::Unreachable,
-                ]),
-            };
+            let watch = LeaderWatch::new(3);
+            watch.set_is_leader(true);
+            watch.probes.lock()[0] = ProbeResult::Reachable;
+            watch.probes.lock()[1] = other_server;
             let mut can_commit = false;
             watch.can_commit(&(), &mut can_commit);
             assert_eq!(can_commit, expected);

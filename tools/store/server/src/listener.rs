@@ -181,43 +181,52 @@ impl Drop for ConnectionSlot<'_> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
+    use labrpc::Server;
 
-    fn peers(address: &str, secret: [u8; 32]) -> Arc<Peers> {
-        Arc::new(Peers {
-            addresses: vec![address.to_string()],
-            secret,
-            me: Some(0),
-            ..Peers::default()
-        })
-    }
-
-    /// Starts a server without RPC handlers, and waits until it has found itself.
-    fn start_server(secret: [u8; 32]) -> String {
+    /// Starts a cluster of one server, and waits until that server has found itself.
+    pub(crate) fn start_server(handlers: Server, saves: Option<Arc<GroupCommit>>) -> Arc<Peers> {
         let listener = bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap().to_string();
-        let server = peers(&address, secret);
+        let server = Arc::new(Peers {
+            addresses: vec![listener.local_addr().unwrap().to_string()],
+            secret: [1; 32],
+            me: Some(0),
+            own: handlers.into(),
+            ..Peers::default()
+        });
+        let clerks = ClerkPool::new(Vec::new(), || None);
         std::thread::spawn({
             let server = server.clone();
-            move || accept_connections(&listener, server, ClerkPool::new(Vec::new(), || None), None)
+            move || accept_connections(&listener, server, clerks, saves)
         });
         server.find_itself(0).unwrap();
-        address
+        server
+    }
+
+    /// Returns the settings with which another process connects to `server`.
+    pub(crate) fn remote_peers(server: &Peers) -> Peers {
+        Peers {
+            addresses: server.addresses.clone(),
+            secret: server.secret,
+            ..Peers::default()
+        }
     }
 
     #[test]
     fn a_server_does_not_take_the_place_of_another() {
-        let address = start_server([1; 32]);
-        let error = peers(&address, [1; 32]).find_itself(0).unwrap_err();
-        let expected = format!("ME=0 refers to {address}");
+        let server = start_server(Server::new(), None);
+        let mut second = remote_peers(&server);
+        second.me = Some(0);
+        let error = second.find_itself(0).unwrap_err();
+        let expected = format!("ME=0 refers to {}", server.addresses[0]);
         assert!(error.to_string().contains(&expected), "{error}");
     }
 
     #[test]
     fn a_port_in_use_is_named() {
-        let address = start_server([1; 32]);
-        let error = bind(&address).unwrap_err();
+        let server = start_server(Server::new(), None);
+        let error = bind(&server.addresses[0]).unwrap_err();
         assert!(error.to_string().contains("already in use"), "{error}");
     }
 
