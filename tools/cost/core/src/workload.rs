@@ -36,7 +36,6 @@ const IDLE_PHASE_DURATION: Duration = Duration::from_secs(5);
 /// multiplies this number by its scale.
 const OPERATIONS_MISSED_PER_CRASH: usize = 60;
 
-/// The number of times that the catch-up time is measured.
 const CATCH_UP_ROUNDS: usize = 5;
 
 /// A client of the workload. Each call performs one operation and returns when it has completed.

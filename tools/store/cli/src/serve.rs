@@ -156,7 +156,6 @@ fn wait_for_startup(
     }
 }
 
-/// The state of the prompt.
 struct PromptSession<'a> {
     supervisor: &'a Arc<Supervisor>,
     clerks: ClerkProcesses,

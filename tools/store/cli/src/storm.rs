@@ -26,7 +26,6 @@ const PROGRESS_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the linearizability checker may take.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The minimum time between two checks of the history.
 const MIN_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The exit code if the linearizability checker times out, so that the storm neither passes nor

@@ -11,7 +11,6 @@ pub struct Ring<T> {
 }
 
 impl<T> Ring<T> {
-    /// Creates an empty buffer that keeps at most `capacity` items.
     pub(crate) const fn new(capacity: usize) -> Ring<T> {
         Ring {
             items: VecDeque::new(),

@@ -10,7 +10,6 @@ use std::thread::{self, JoinHandle, sleep};
 use std::time::{Duration, Instant};
 use store_server::clerk_process::{Operation, RemoteClerk};
 
-/// The time between two appends.
 const APPEND_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How long the demo keeps appending after a fault before it reports the fault's effect. It can
