@@ -14,9 +14,9 @@ mod facts;
 mod tests;
 
 use crate::context::Context;
+use crate::workspace::workspace_packages;
 use anyhow::{Context as _, Result, ensure};
 use docs::Docs;
-use serde_json::Value;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::{fs, process};
@@ -63,10 +63,8 @@ pub fn compare_with_release(context: &Context<'_>, release: &str) -> Result<Comp
 fn document_libraries(context: &Context<'_>, workspace: &Path) -> Result<Docs> {
     let shell = &context.shell;
     let _in_workspace = shell.push_dir(workspace);
-    let metadata = context.read(cmd!(shell, "cargo metadata --no-deps --format-version 1"))?;
-    let metadata: Value = serde_json::from_str(&metadata)?;
     let mut paths = Vec::new();
-    for package in docs::elements(&metadata["packages"]) {
+    for package in workspace_packages(context)? {
         for target in docs::elements(&package["targets"]) {
             if target["kind"][0] == "lib" {
                 let name = target["name"].as_str().unwrap_or_default();

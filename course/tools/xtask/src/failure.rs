@@ -63,8 +63,7 @@ impl fmt::Display for Verdict {
 impl Failure {
     /// Returns the text after `Why:`.
     pub fn diagnosis(&self) -> Option<&str> {
-        let mut lines = self.message.text.lines();
-        lines.find_map(|line| line.strip_prefix("Why: "))
+        self.message.text_after("Why: ")
     }
 
     pub fn judge(&self, mutant: &Solution) -> Result<Verdict> {
@@ -88,8 +87,7 @@ impl Failure {
 
     /// Returns the path in a line such as "  look in: Raft (raft/src/raft.rs)".
     pub fn blamed_path(&self) -> Option<&str> {
-        let mut lines = self.message.text.lines();
-        let place = lines.find_map(|line| line.strip_prefix("  look in: "))?;
+        let place = self.message.text_after("  look in: ")?;
         let (_, rest) = place.split_once('(')?;
         Some(rest.split_once(')')?.0)
     }
@@ -98,8 +96,6 @@ impl Failure {
 /// Makes the mutant in the current folder fail as a student would see it: in a simulation of one of
 /// its listed tests, or else in a hunt. A mutant with a `Hunt` header is only hunted.
 pub fn find_failure(context: &Context<'_>, mutant: &Solution) -> Result<Option<Failure>> {
-    // Failures are expected, so spend no time on failure reports.
-    context.shell.set_var("LAB_PICTURE", "0");
     // The reference solution leaks no threads, so a leak counts as catching the mutant.
     context.shell.set_var("LAB_STRICT", "1");
     let is_2d = mutant.tests.iter().any(|test| test.name.ends_with("_2d"));
@@ -140,14 +136,10 @@ fn simulate_listed_tests(context: &Context<'_>, mutant: &Solution) -> Result<Opt
                 return Err(output.error(format!("{name} could not run")));
             };
             let message = &output.text[start..];
+            let first_line = message.lines().next().unwrap_or_default();
             return Ok(Some(Failure {
                 test: Some(name.clone()),
-                headline: message
-                    .lines()
-                    .next()
-                    .unwrap_or_default()
-                    .trim()
-                    .to_string(),
+                headline: first_line.trim().to_string(),
                 message: Output::from_text(message),
             }));
         }

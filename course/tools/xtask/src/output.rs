@@ -68,6 +68,11 @@ impl Output {
         self.text.lines().find(|line| regex.is_match(line))
     }
 
+    /// Returns the rest of the first line that starts with `prefix`.
+    pub fn text_after(&self, prefix: &str) -> Option<&str> {
+        self.text.lines().find_map(|line| line.strip_prefix(prefix))
+    }
+
     pub fn count_lines_with(&self, text: &str) -> usize {
         self.text.lines().filter(|line| line.contains(text)).count()
     }

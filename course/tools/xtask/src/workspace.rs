@@ -8,6 +8,7 @@ use crate::case::{Base, Solution};
 use crate::context::{Context, Repository};
 use crate::output::Output;
 use anyhow::{Result, ensure};
+use serde_json::Value;
 use std::env;
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
@@ -106,6 +107,13 @@ pub fn tracked_files(context: &Context<'_>, pathspecs: &[&str]) -> Result<Vec<St
     let command = cmd!(context.shell, "git -C {root} ls-files -z -- {pathspecs...}");
     let list = context.read(command)?;
     Ok(list.split_terminator('\0').map(String::from).collect())
+}
+
+/// Returns cargo's metadata for each package of the workspace in the current folder.
+pub fn workspace_packages(context: &Context<'_>) -> Result<Vec<Value>> {
+    let command = cmd!(context.shell, "cargo metadata --no-deps --format-version 1");
+    let mut metadata: Value = serde_json::from_str(&context.read(command)?)?;
+    Ok(serde_json::from_value(metadata["packages"].take())?)
 }
 
 /// Copies the files that git tracks, with their modification times.

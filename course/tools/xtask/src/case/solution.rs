@@ -1,7 +1,7 @@
 //! A `.patch` file: a solution of the lab, whose header states what the lab must make of it.
 
 use super::directive::{Directive, parse_directives, set_once};
-use crate::output::compile_regex;
+use crate::output::{Output, compile_regex};
 use anyhow::{Context as _, Result, bail, ensure};
 use std::path::{Path, PathBuf};
 
@@ -113,6 +113,17 @@ impl Solution {
     pub fn changes(&self, prefix: &str) -> bool {
         let header = format!("+++ b/{prefix}");
         self.diff.lines().any(|line| line.starts_with(&header))
+    }
+
+    /// Fails unless the output agrees with the `Says` and `Lacks` headers.
+    pub fn assert_texts(&self, output: &Output) -> Result<()> {
+        for text in &self.required_texts {
+            output.assert_contains(text)?;
+        }
+        for text in &self.forbidden_texts {
+            output.assert_lacks(text)?;
+        }
+        Ok(())
     }
 
     fn add(&mut self, directive: &Directive<'_>) -> Result<()> {

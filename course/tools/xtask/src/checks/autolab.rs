@@ -1,6 +1,5 @@
 //! Builds the images for Autolab and Gradescope, and grades submissions in them.
 
-use super::grader::assert_feedback;
 use crate::context::Context;
 use crate::lab_tools::{pack_submission, total_points};
 use crate::output::Output;
@@ -168,7 +167,7 @@ pub fn grade_in_image(context: &Context<'_>, names: &[String]) -> Result<()> {
             } else {
                 0.0
             };
-            match assert_points(&output, points).and(assert_feedback(solution, &output)) {
+            match assert_points(&output, points).and(solution.assert_texts(&output)) {
                 Ok(()) => println!(
                     "{}: {points} points ({})",
                     solution.name,

@@ -17,8 +17,5 @@ pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
     }
     // Search only the notes, which follow the table after a blank line.
     let notes = Output::from_text(report.split_once("\n\n").unwrap_or_default().1);
-    for text in &solution.required_texts {
-        notes.assert_contains(text)?;
-    }
-    Ok(())
+    solution.assert_texts(&notes)
 }

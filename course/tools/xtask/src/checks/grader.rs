@@ -3,7 +3,6 @@
 use crate::case::{Points, Solution};
 use crate::context::Context;
 use crate::lab_tools::{pack_submission, total_points, workspace_tool};
-use crate::output::Output;
 use anyhow::{Context as _, Result};
 use serde_json::Value;
 
@@ -41,18 +40,8 @@ pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
         is_expected_score(expected, &results),
         format!("got {points} points, which does not agree with the Points header"),
     )?;
-    assert_feedback(solution, &output)?;
+    solution.assert_texts(&output)?;
     println!("  {points} points");
-    Ok(())
-}
-
-pub fn assert_feedback(solution: &Solution, output: &Output) -> Result<()> {
-    for text in &solution.required_texts {
-        output.assert_contains(text)?;
-    }
-    for text in &solution.forbidden_texts {
-        output.assert_lacks(text)?;
-    }
     Ok(())
 }
 

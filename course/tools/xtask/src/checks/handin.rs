@@ -24,9 +24,7 @@ pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
         } else {
             assert_rejects(context, handin)?
         };
-        for text in &solution.required_texts {
-            output.assert_contains(text)?;
-        }
+        solution.assert_texts(&output)?;
         for path in context.shell.read_dir(".")? {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             ensure!(

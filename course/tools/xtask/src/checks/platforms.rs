@@ -2,8 +2,8 @@
 //! emulated aarch64.
 
 use crate::context::Context;
+use crate::workspace::workspace_packages;
 use anyhow::{Context as _, Result, ensure};
-use serde_json::Value;
 use std::path::{Path, PathBuf};
 use xshell::{Cmd, cmd};
 
@@ -51,12 +51,6 @@ fn install_target(context: &Context<'_>, target: &str) -> Result<()> {
         context.run(cmd!(context.shell, "rustup target add {target}"))?;
     }
     Ok(())
-}
-
-fn workspace_packages(context: &Context<'_>) -> Result<Vec<Value>> {
-    let command = cmd!(context.shell, "cargo metadata --no-deps --format-version 1");
-    let mut metadata: Value = serde_json::from_str(&context.read(command)?)?;
-    Ok(serde_json::from_value(metadata["packages"].take())?)
 }
 
 fn handout_packages(context: &Context<'_>) -> Result<Vec<String>> {

@@ -22,9 +22,7 @@ pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
     }
     if !solution.required_texts.is_empty() {
         let header = read_header(context, solution.play_steps.as_deref().unwrap_or_default())?;
-        for text in &solution.required_texts {
-            header.assert_contains(text)?;
-        }
+        solution.assert_texts(&header)?;
     }
     Ok(())
 }

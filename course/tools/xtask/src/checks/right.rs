@@ -111,9 +111,7 @@ fn hunt_with_options(
     let output = run_hunt(context, &binary, seconds, &all_options)?;
     output.ensure(output.is_success(), format!("the {package} hunt failed"))?;
     let summary = output.assert_matches(&format!("^hunt: {expected_runs} runs? in "))?;
-    for text in &solution.forbidden_texts {
-        output.assert_lacks(text)?;
-    }
+    solution.assert_texts(&output)?;
     println!("  {}, {summary}", [&[package], options].concat().join(" "));
     Ok(output)
 }

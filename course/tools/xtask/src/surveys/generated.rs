@@ -20,7 +20,7 @@ use mutations::{Mutation, SourceFile};
 use std::collections::HashMap;
 use std::path::PathBuf;
 use switches::{SELECTOR_VARIABLE, add_switches};
-use true_state::{TrueStates, expose_true_state};
+use true_state::{expose_true_state, read_states};
 use xshell::cmd;
 
 const MODEL: &str = "right/model";
@@ -159,14 +159,11 @@ fn judge(
     shell.write_file(&saved_path, format!("{mutation}\n{message}"))?;
 
     // A run whose process was killed has no log.
-    let log = match message
-        .lines()
-        .find_map(|line| line.strip_prefix("  log: "))
-    {
+    let log = match failure.message.text_after("  log: ") {
         Some(path) => shell.read_file(path)?,
         None => String::new(),
     };
-    let mut claims = check_claims(message, &TrueStates::from_log(&log)?)?;
+    let mut claims = check_claims(message, &read_states(&log)?)?;
     if claims.iter().any(|claim| !claim.is_true) {
         shell.write_file(saved_path.with_extension("log"), &log)?;
     }

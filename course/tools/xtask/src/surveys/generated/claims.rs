@@ -2,7 +2,7 @@
 //!
 //! These statements are inferred from the RPCs. Those about the RPCs themselves are not checked.
 
-use super::true_state::{Role, State, TrueStates};
+use super::true_state::State;
 use crate::output::compile_regex;
 use anyhow::Result;
 
@@ -26,22 +26,18 @@ struct Claim<'a> {
 }
 
 impl Claim<'_> {
-    fn states_of(&self, server: u64) -> impl Iterator<Item = &State> {
-        self.states.iter().filter(move |s| s.server == server)
+    fn own_states(&self) -> impl Iterator<Item = &State> {
+        self.states.iter().filter(|s| s.server == self.server)
     }
 
     fn was_ever(&self, condition: impl Fn(&State) -> bool) -> bool {
-        self.states_of(self.server).any(condition)
-    }
-
-    fn had_role(&self, role: Role) -> bool {
-        self.was_ever(|state| state.term == self.term && state.role == role)
+        self.own_states().any(condition)
     }
 
     /// Whether the server was in a state that satisfies `first`, and later in one that satisfies
     /// `then`.
     fn went(&self, first: impl Fn(&State) -> bool, then: impl Fn(&State) -> bool) -> bool {
-        let states = self.states_of(self.server);
+        let states = self.own_states();
         states.skip_while(|state| !first(state)).any(then)
     }
 }
@@ -51,10 +47,9 @@ type Predicate = fn(&Claim<'_>) -> bool;
 /// The statements that can be checked. In a pattern, `@` stands for an event's time, and `$s`,
 /// `$t`, `$i` and `$n` for the fields of [`Claim`].
 const STATEMENTS: &[(&str, Predicate)] = &[
-    (
-        r"@ get_state\(\) on server $s returned term $t",
-        was_in_term,
-    ),
+    (r"@ get_state\(\) on server $s returned term $t", |c| {
+        c.was_ever(|state| state.term == c.term)
+    }),
     ("Server $s went from term $t to term $n", |c| {
         c.went(|state| state.term == c.term, |state| state.term == c.number)
     }),
@@ -63,7 +58,9 @@ const STATEMENTS: &[(&str, Predicate)] = &[
         r"@ get_state\(\) on server $s returned term $t, leader",
         was_leader,
     ),
-    (r"server $s forget entry $i \(term $t\)", had_entry),
+    (r"server $s forget entry $i \(term $t\)", |c| {
+        c.was_ever(|state| state.has_entry(c.index, c.term))
+    }),
     ("@ server $s applied entry $i", |c| {
         c.was_ever(|state| state.last_applied >= c.index)
     }),
@@ -75,21 +72,12 @@ const STATEMENTS: &[(&str, Predicate)] = &[
     }),
 ];
 
-fn was_in_term(claim: &Claim<'_>) -> bool {
-    claim.was_ever(|state| state.term == claim.term)
-}
-
 fn was_leader(claim: &Claim<'_>) -> bool {
-    claim.had_role(Role::Leader)
-}
-
-fn had_entry(claim: &Claim<'_>) -> bool {
-    claim.was_ever(|state| state.has_entry(claim.index, claim.term))
+    claim.was_ever(|state| state.term == claim.term && state.is_leader)
 }
 
 /// Checks every known statement in `message`. Nothing is checked if there are no states.
-pub fn check_claims(message: &str, truth: &TrueStates) -> Result<Vec<CheckedClaim>> {
-    let TrueStates(states) = truth;
+pub fn check_claims(message: &str, states: &[State]) -> Result<Vec<CheckedClaim>> {
     if states.is_empty() {
         return Ok(Vec::new());
     }
@@ -124,6 +112,7 @@ pub fn check_claims(message: &str, truth: &TrueStates) -> Result<Vec<CheckedClai
 
 #[cfg(test)]
 mod tests {
+    use super::super::true_state::read_states;
     use super::*;
 
     #[test]
@@ -131,7 +120,7 @@ mod tests {
         // Server 1 has entries 1 and 2 from term 3, and leads term 4 after two seconds.
         let log = "1000.000 S1 F3 main true state: 1 3 0 0 0 0 3 1 3 0 0 \n\
                    2000.000 S1 L4 main true state: 1 4 2 0 0 0 3 1 3 0 0 \n";
-        let truth = TrueStates::from_log(log).unwrap();
+        let truth = read_states(log).unwrap();
         for (message, expected) in [
             ("2.0000 s  get_state() on server 1 returned\n  term 4", true),
             ("1.5000 s  get_state() on server 1 returned term 4", false),

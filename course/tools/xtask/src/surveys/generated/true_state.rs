@@ -7,6 +7,8 @@ const RAFT_PATH: &str = "raft/src/raft.rs";
 /// Failure messages do not count this file as the student's code.
 const UTIL_PATH: &str = "raft/src/util.rs";
 const LINE_MARKER: &str = "true state: ";
+/// The number that the model answer logs for the role of a leader.
+const LEADER_ROLE: u64 = 2;
 
 /// Replaces the lock of the model answer in the current folder. Every line keeps its number.
 pub fn expose_true_state(shell: &Shell) -> Result<()> {
@@ -29,23 +31,16 @@ pub fn expose_true_state(shell: &Shell) -> Result<()> {
     Ok(shell.write_file(UTIL_PATH, util)?)
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Role {
-    Follower,
-    Candidate,
-    Leader,
-}
-
 /// The state of one server when it released its lock.
 pub struct State {
     pub seconds: f64,
     pub server: u64,
     pub term: u64,
-    pub role: Role,
+    pub is_leader: bool,
     pub commit_index: u64,
     pub last_applied: u64,
     last_included_index: u64,
-    pub last_index: u64,
+    last_index: u64,
     /// The first index and the term of each run of entries with one term, newest first.
     runs: Vec<(u64, u64)>,
 }
@@ -66,11 +61,7 @@ impl State {
             seconds: millis / 1000.0,
             server,
             term,
-            role: match role {
-                0 => Role::Follower,
-                1 => Role::Candidate,
-                _ => Role::Leader,
-            },
+            is_leader: role == LEADER_ROLE,
             commit_index: commit,
             last_applied: applied,
             last_included_index: first,
@@ -79,7 +70,7 @@ impl State {
         })
     }
 
-    pub fn term_at(&self, index: u64) -> Option<u64> {
+    fn term_at(&self, index: u64) -> Option<u64> {
         let (_, term) = self.runs.iter().find(|(first, _)| *first <= index)?;
         (index <= self.last_index).then_some(*term)
     }
@@ -90,21 +81,17 @@ impl State {
     }
 }
 
-/// All states of all servers in one run, in chronological order.
-pub struct TrueStates(pub Vec<State>);
-
-impl TrueStates {
-    /// Reads the log file of a failed run. It has no states if the log is incomplete.
-    pub fn from_log(log: &str) -> Result<TrueStates> {
-        let mut states = Vec::new();
-        if !log.contains("lines were not kept") {
-            for line in log.lines() {
-                if let Some((_, numbers)) = line.split_once(LINE_MARKER) {
-                    let state = State::parse(line, numbers);
-                    states.push(state.with_context(|| format!("cannot read the line {line}"))?);
-                }
+/// Reads the states of all servers from the log file of a failed run, in chronological order.
+/// Returns none if the log is incomplete.
+pub fn read_states(log: &str) -> Result<Vec<State>> {
+    let mut states = Vec::new();
+    if !log.contains("lines were not kept") {
+        for line in log.lines() {
+            if let Some((_, numbers)) = line.split_once(LINE_MARKER) {
+                let state = State::parse(line, numbers);
+                states.push(state.with_context(|| format!("cannot read the line {line}"))?);
             }
         }
-        Ok(TrueStates(states))
     }
+    Ok(states)
 }
