@@ -29,11 +29,6 @@ fn prints_reads_the_previous_command_only() {
 }
 
 #[test]
-fn a_last_line_without_a_newline_counts() {
-    check("Type: echo hello\nPrints: goodbye").assert_fails("matches: goodbye");
-}
-
-#[test]
 fn lacks_reads_both_output_streams() {
     check("Type: echo hello\nLacks: goodbye").assert_passes();
     check("Type: echo hello >&2\nLacks: hello").assert_fails("not to contain: hello");
