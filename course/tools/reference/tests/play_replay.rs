@@ -64,6 +64,12 @@ fn trace_lines_before(trace: &str, seconds: f64) -> Vec<&str> {
     trace.lines().take_while(is_earlier).collect()
 }
 
+/// Simulates the tests in `binary`, with `log_filter` as the value of `RUST_LOG`.
+fn simulate_with_log(binary: &Path, seed: u64, steps: &str, log_filter: &str) -> Output {
+    let mut command = simulation_command(binary, seed, steps);
+    command.env("RUST_LOG", log_filter).output().unwrap()
+}
+
 fn combined_output(output: &Output) -> String {
     let stdout = String::from_utf8_lossy(&output.stdout);
     let stderr = String::from_utf8_lossy(&output.stderr);
@@ -119,12 +125,7 @@ fn adding_a_step_does_not_change_earlier_events() {
 #[test]
 fn replay_exits_with_1_for_a_failed_run_and_2_for_an_invalid_step() {
     let binary = build_test_binary("hunt-raft", "play");
-    let replay = |steps: &str| {
-        simulation_command(&binary, 7, steps)
-            .env("RUST_LOG", "play=info")
-            .output()
-            .unwrap()
-    };
+    let replay = |steps: &str| simulate_with_log(&binary, 7, steps, "play=info");
     assert_eq!(replay("1.5 crash 1").status.code(), Some(0));
 
     // A leader that gets no new entries has nothing to persist, so it never reaches the crash
@@ -183,11 +184,7 @@ fn failed_election_and_rejected_command_are_logged() {
         ),
         ("0 elect 0; 1 start 1 5", REJECTED_COMMAND_LOG_TEXT),
     ] {
-        let output = simulation_command(&binary, 7, steps)
-            .env("RUST_LOG", "info")
-            .output()
-            .unwrap();
-        let text = combined_output(&output);
+        let text = combined_output(&simulate_with_log(&binary, 7, steps, "info"));
         assert!(text.contains(expected), "{steps}: {text}");
     }
 }
@@ -208,10 +205,7 @@ fn exercises_elect_the_intended_leaders() {
         let steps: Vec<String> = serde_json::from_value(exercise["steps"].clone()).unwrap();
         let steps = steps.join("; ");
         for seed in 1..=10 {
-            let output = simulation_command(&binary, seed, &steps)
-                .env("RUST_LOG", "info")
-                .output()
-                .unwrap();
+            let output = simulate_with_log(&binary, seed, &steps, "info");
             let text = combined_output(&output);
             let has_wrong_leader =
                 text.contains("was not elected") || text.contains("not the leader");

@@ -14,7 +14,7 @@ mod sources {
     pub mod util;
 }
 
-use crossbeam_channel::{Receiver, bounded, unbounded};
+use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 use labgob::Bytes;
 use labrpc::{ClientEnd, Network, Server, make_service};
 use sources::persister::{self, Persister};
@@ -88,17 +88,20 @@ fn make_endpoints(net: &Network, name: &str, servers: usize) -> Vec<ClientEnd> {
     (0..servers).map(end).collect()
 }
 
-/// Adds server `i` to the network.
-fn add_server(net: &Network, i: usize, receiver: Arc<impl labrpc::Receiver>) {
+/// Starts server `i` of three, and adds it to the network.
+fn start_server(
+    net: &Network,
+    i: usize,
+    timing: Timing,
+    persister: Arc<Persister>,
+    apply_ch: Sender<ApplyMsg>,
+) -> Arc<Raft> {
+    let peers = make_endpoints(net, &i.to_string(), 3);
+    let rf = Raft::make_with_timing(timing, peers, i, persister, apply_ch);
     let mut server = Server::new();
-    server.add_service(make_service(receiver));
+    server.add_service(make_service(rf.clone()));
     net.add_server(i, server);
-}
-
-fn wait_until_leader(rf: &Raft) {
-    while !rf.get_state().1 {
-        sleep(Duration::from_millis(1));
-    }
+    rf
 }
 
 /// The term in which the test acts as the leader.
@@ -126,14 +129,7 @@ impl Follower {
         let net = Network::new();
         let persister = Arc::new(persister);
         let (apply_ch, applied) = bounded(0);
-        let rf = Raft::make_with_timing(
-            follower_timing(),
-            make_endpoints(&net, "0", 3),
-            0,
-            persister.clone(),
-            apply_ch,
-        );
-        add_server(&net, 0, rf.clone());
+        let rf = start_server(&net, 0, follower_timing(), persister.clone(), apply_ch);
         let leader = make_endpoints(&net, "leader", 1).remove(0);
         Follower {
             net,
@@ -568,10 +564,6 @@ impl SteppedServer {
         peers: [usize; N],
         is_accepted: Option<bool>,
     ) -> Vec<(usize, &'static str)> {
-        let empty_log_reply = AppendEntriesReply {
-            conflict_index: 1,
-            ..AppendEntriesReply::default()
-        };
         let events = peers.map(|peer| {
             let last = self
                 .pending
@@ -589,7 +581,9 @@ impl SteppedServer {
                     let reply = is_accepted.map(|success| AppendEntriesReply {
                         term,
                         success,
-                        ..empty_log_reply.clone()
+                        // The log of a peer that rejects a request is empty.
+                        conflict_index: 1,
+                        ..AppendEntriesReply::default()
                     });
                     Event::Append { peer, sent, reply }
                 }
@@ -694,14 +688,7 @@ impl ClusterMember {
     fn start(net: &Network, i: usize, timing: Timing) -> ClusterMember {
         let persister = Arc::new(Persister::new());
         let (apply_ch, applied) = unbounded();
-        let rf = Raft::make_with_timing(
-            timing,
-            make_endpoints(net, &i.to_string(), 3),
-            i,
-            persister.clone(),
-            apply_ch,
-        );
-        add_server(net, i, rf.clone());
+        let rf = start_server(net, i, timing, persister.clone(), apply_ch);
         ClusterMember {
             rf,
             persister,
@@ -716,27 +703,13 @@ impl ClusterMember {
     }
 }
 
-/// The resident memory of this process.
-struct MemoryUsage {
-    current_mib: usize,
-    /// The peak since [`reset_peak_memory`] was called.
-    peak_mib: usize,
-}
-
-/// Returns the current and peak memory use of this process, or `None` on systems without Linux's
-/// `/proc`.
-fn read_memory_usage() -> Option<MemoryUsage> {
+/// Returns a figure about this process's memory, or `None` on systems without Linux's `/proc`.
+/// `VmRSS` is the resident memory, and `VmHWM` is its peak since [`reset_peak_memory`] was called.
+fn read_memory_mib(field: &str) -> Option<usize> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let field = |name: &str| {
-        let line = status
-            .lines()
-            .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
-        line.split_whitespace().next()?.parse::<usize>().ok()
-    };
-    Some(MemoryUsage {
-        current_mib: field("VmRSS")? / 1024,
-        peak_mib: field("VmHWM")? / 1024,
-    })
+    let line = status.lines().find(|line| line.starts_with(field))?;
+    let kib: usize = line.split_whitespace().nth(1)?.parse().ok()?;
+    Some(kib / 1024)
 }
 
 /// Resets the kernel's record of this process's peak memory, on systems that support it.
@@ -758,7 +731,9 @@ fn a_large_snapshot_does_not_block_agreement() {
         ClusterMember::start(&net, 0, leader_timing()),
         ClusterMember::start(&net, 1, follower_timing()),
     ];
-    wait_until_leader(&members[0].rf);
+    while !members[0].rf.get_state().1 {
+        sleep(Duration::from_millis(1));
+    }
     let agree = || {
         let (index, _, is_leader) = members[0].rf.start(&0_usize);
         assert!(is_leader, "the leader has changed");
@@ -774,7 +749,7 @@ fn a_large_snapshot_does_not_block_agreement() {
     }
     drop(snapshot);
     reset_peak_memory();
-    let before = read_memory_usage();
+    let before = read_memory_mib("VmRSS");
 
     let start_time = Instant::now();
     let newcomer = ClusterMember::start(&net, 2, follower_timing());
@@ -805,11 +780,9 @@ fn a_large_snapshot_does_not_block_agreement() {
         assert_eq!(newcomer.next_applied().command_index, index + i);
     }
     if let Some(before) = before
-        && let Some(after) = read_memory_usage()
+        && let Some(peak) = read_memory_mib("VmHWM")
+        && let Some(now) = read_memory_mib("VmRSS")
     {
-        let before = before.current_mib;
-        let peak = after.peak_mib;
-        let now = after.current_mib;
         println!(
             "info: {SNAPSHOT_MIB} MiB: {before} MiB in memory before, {peak} at most, {now} \
              after; (ms, agreements) until it was installed: {installed_after:?}; the slowest \
