@@ -158,7 +158,7 @@ fn compare(options: &Options) -> Result<()> {
         println!("\n{cores} cores; {go_version}; Rust in cargo's {profile} profile\n");
     }
     print!("{}", table::format_table(&rows, format));
-    if format != Format::Summary && !runner.measures_resources() {
+    if format != Format::Summary && !runner.has_gnu_time {
         eprintln!("note: CPU time and memory need GNU time. To get it, run: apt-get install time");
     }
     let failures = describe_failures(&rows);

@@ -79,7 +79,7 @@ impl Outcome {
 pub struct Runner {
     log_dir: PathBuf,
     timeout: Duration,
-    has_gnu_time: bool,
+    pub has_gnu_time: bool,
     /// Set by Ctrl-C, which does not reach the test's own process group.
     is_interrupted: Arc<AtomicBool>,
 }
@@ -99,10 +99,6 @@ impl Runner {
             has_gnu_time: probe.is_ok_and(|output| output.status.success()),
             is_interrupted,
         })
-    }
-
-    pub fn measures_resources(&self) -> bool {
-        self.has_gnu_time
     }
 
     /// Runs a command that covers `test_count` tests, each of which gets the time limit.

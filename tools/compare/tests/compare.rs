@@ -11,12 +11,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const FIXTURE_FILES: [&str; 3] = [
-    "labrpc/labrpc.go",
-    "raft/test_test.go",
-    "kvraft/test_test.go",
-];
-
 struct Run {
     exit_code: Option<i32>,
     /// The lines of standard output, with single spaces between the words.
@@ -48,9 +42,9 @@ fn compare(go_lab: &Path, options: &str, variables: &[(&str, &str)]) -> Run {
     }
 }
 
-/// Copies the first `file_count` files of the fixture, and makes them import labrpc as `import`.
-fn copy_fixture(to: &Path, import: &str, file_count: usize) {
-    for file in &FIXTURE_FILES[..file_count] {
+/// Copies the fixture without kvraft, and makes it import labrpc as `import`.
+fn copy_fixture(to: &Path, import: &str) {
+    for file in ["labrpc/labrpc.go", "raft/test_test.go"] {
         let text = fs::read_to_string(tests_dir().join("go-lab").join(file)).unwrap();
         let path = to.join(file);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -145,7 +139,7 @@ fn every_layout_of_a_go_lab_builds_and_stays_unchanged() {
         ("", "labrpc", Some("")),
     ] {
         let folder = tempfile::tempdir().unwrap();
-        copy_fixture(&folder.path().join(sources), import, 2);
+        copy_fixture(&folder.path().join(sources), import);
         if let Some(module_dir) = module_dir {
             // Go adds its version to this file, if it may.
             fs::write(
@@ -170,7 +164,7 @@ fn every_layout_of_a_go_lab_builds_and_stays_unchanged() {
 fn bad_input_gets_one_error_that_names_the_fix() {
     let folder = tempfile::tempdir().unwrap();
     let lab2_only = folder.path().join("lab2");
-    copy_fixture(&lab2_only, "labrpc", 2);
+    copy_fixture(&lab2_only, "labrpc");
     for (go_lab, options, expected) in [
         (Path::new(""), "", "make compare GO_LAB="),
         (&folder.path().join("none"), "", "cannot open this folder"),

@@ -18,7 +18,7 @@ pub fn run_rpc_workload(caller_count: usize) {
 /// Runs the workload of `course/benchmarks/ops.go`, in which a client alternates appends and gets.
 pub fn run_kv_workload() {
     const OPERATION_COUNT: usize = 3000;
-    let cluster = start_kv_cluster(KV_SERVER_COUNT);
+    let cluster = start_kv_cluster();
     let mut clerk = connect_clerk(&cluster);
     clerk.put("0", "");
     let started = Instant::now();

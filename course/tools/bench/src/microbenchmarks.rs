@@ -160,7 +160,7 @@ fn bench_kv_service() {
 
 /// Runs concurrent clients against a new cluster, and returns the latency of every operation.
 fn measure_kv_latencies(client_count: usize, value_bytes: usize) -> Vec<Duration> {
-    let cluster = start_kv_cluster(KV_SERVER_COUNT);
+    let cluster = start_kv_cluster();
     let value = "x".repeat(value_bytes);
     let stop = AtomicBool::new(false);
     let run_client = |id: usize| {

@@ -233,12 +233,7 @@ fn graded_tests_that_the_go_lab_lacks_are_listed_as_differences() {
     let go_names = read_file("course/tools/map/go-names.txt").to_lowercase();
     let differences = read_file("docs/differences.md");
     for test in BOTH_LABS.into_iter().flat_map(LabPart::tests) {
-        // Go's TestOnePartition3A is split into three tests here.
-        let go_name = if test.function.starts_with("test_one_partition_") {
-            "testonepartition3a".to_string()
-        } else {
-            test.function.replace('_', "")
-        };
+        let go_name = lab::go_test_name(test.function).to_lowercase();
         let is_in_go_lab = go_names.split([' ', '\n', '=']).any(|name| name == go_name);
         assert!(
             is_in_go_lab || differences.contains(test.function),

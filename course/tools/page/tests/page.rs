@@ -192,7 +192,7 @@ fn report_opens_at_the_failure() {
     if harness::CAN_SIMULATE {
         assert_on_open(
             "panics_in_a_go_statement",
-            &[("LAB_SIM", "1"), ("LAB_SEED", "7")],
+            SIMULATED,
             "/simulation, seed 7[^]*LAB_SIM=1 LAB_SEED=7/.test(byId('remarks').innerText)",
         );
     }
