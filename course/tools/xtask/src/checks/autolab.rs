@@ -86,7 +86,7 @@ pub fn check_autolab(context: &Context<'_>) -> Result<()> {
         _ => 480,
     };
     let time = settings.grading_time.as_deref().unwrap_or("real");
-    let mut options = format!("ASSESSMENT=--time {time}");
+    let mut options = format!("ASSESSMENT=--time {time} --first-seed 1");
     if let Some(seed_count) = settings.seed_count {
         options += &format!(" --seeds {seed_count}");
     }
@@ -202,7 +202,7 @@ pub fn check_gradescope(context: &Context<'_>) -> Result<()> {
     let expect = |options: &str, points: f64, text: &str| {
         assert_gradescope_result(context, &submission, options, points, text)
     };
-    let one_test = "--time simulated --seeds 1 --tests one_partition";
+    let one_test = "--time simulated --seeds 1 --first-seed 1 --tests one_partition";
     expect(
         "",
         0.0,

@@ -145,7 +145,7 @@ pub fn check_make_next(context: &Context<'_>) -> Result<()> {
         output.ensure(failure_count == 1, "expected exactly one failure in full")
     };
 
-    let output = context.run_failing(cmd!(shell, "make next"))?;
+    let output = context.run_failing(cmd!(shell, "make next SEED=1"))?;
     assert_summary(&output, &first_summary)?;
     assert_one_failure(&output)?;
     output.ensure(
@@ -154,7 +154,7 @@ pub fn check_make_next(context: &Context<'_>) -> Result<()> {
     )?;
     run_replay_command(context, &output)?.assert_contains("expected one leader, got none")?;
 
-    let output = context.run_failing(cmd!(shell, "make sim LAB=2A"))?;
+    let output = context.run_failing(cmd!(shell, "make sim LAB=2A SEED=1"))?;
     output.assert_contains("0 passed; 2 failed")?;
     // Either test may fail first. That failure is shown in full, and the other gets its first line.
     let (while_running, _) = output.text.split_once("test result:").unwrap_or_default();
@@ -167,7 +167,7 @@ pub fn check_make_next(context: &Context<'_>) -> Result<()> {
     assert_summary(&output, &first_summary)?;
 
     // A run in real time starts with the test that failed last, here the first one of 2B.
-    context.run_failing(cmd!(shell, "make next LAB=2B"))?;
+    context.run_failing(cmd!(shell, "make next LAB=2B SEED=1"))?;
     let output = context.run_failing(cmd!(shell, "make next").env("LAB_SIM", "0"))?;
     let next_step = r#"next: test_basic_agree_2b (docs/lab2.md, "Part 2B: log replication")"#;
     assert_summary(&output, &["2A  skipped", "2B  failed  0/7", next_step])?;
