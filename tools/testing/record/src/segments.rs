@@ -3,11 +3,10 @@
 //! Each timestamp of the recording ends a [`sim::Segment`], so the time of an event identifies the
 //! code that ran just before and after it. Nothing is found unless the simulator records segments.
 
-use crate::recording::lock;
 use sim::Segment;
 use std::collections::BTreeSet;
 use std::iter::successors;
-use std::sync::Mutex;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// The maximum number of segments that a search returns. A thread that never waits has an endless
@@ -28,10 +27,14 @@ struct Endings {
     boundaries: BTreeSet<usize>,
 }
 
+fn lock_endings() -> MutexGuard<'static, Endings> {
+    ENDINGS.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
 /// Ends the calling thread's segment because of an event with the timestamp `at`.
 pub(crate) fn mark_timestamp(at: Duration) {
     if let Some(number) = sim::end_segment() {
-        sim::unsimulated(|| lock(&ENDINGS).timestamps.push((at, number)));
+        sim::unsimulated(|| lock_endings().timestamps.push((at, number)));
     }
 }
 
@@ -40,7 +43,7 @@ pub(crate) fn mark_timestamp(at: Duration) {
 #[inline(never)]
 pub(crate) fn mark_boundary() {
     if let Some(number) = sim::end_segment() {
-        sim::unsimulated(|| lock(&ENDINGS).boundaries.insert(number));
+        sim::unsimulated(|| lock_endings().boundaries.insert(number));
     }
 }
 
@@ -55,7 +58,7 @@ impl Segments {
     pub fn capture() -> Segments {
         Segments {
             all: sim::recorded_segments(),
-            endings: lock(&ENDINGS).clone(),
+            endings: lock_endings().clone(),
         }
     }
 
