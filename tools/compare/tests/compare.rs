@@ -22,14 +22,24 @@ fn tests_dir() -> PathBuf {
     lab::workspace_root().unwrap().join("tools/compare/tests")
 }
 
+/// Makes an executable copy of `mock-cargo`, which may have lost its executable bit.
+fn install_mock_cargo(folder: &Path) -> PathBuf {
+    let original = tests_dir().join("mock-cargo");
+    let copy = folder.join("cargo");
+    let status = Command::new("install").arg(original).arg(&copy).status();
+    assert!(status.unwrap().success());
+    copy
+}
+
 fn compare(go_lab: &Path, options: &str, variables: &[(&str, &str)]) -> Run {
     let work = tempfile::tempdir().unwrap();
+    let programs = tempfile::tempdir().unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_compare"))
         .arg(go_lab)
         .args(options.split_whitespace())
         .arg("--work")
         .arg(work.path())
-        .env("CARGO", tests_dir().join("mock-cargo"))
+        .env("CARGO", install_mock_cargo(programs.path()))
         .envs(variables.iter().copied())
         .output()
         .unwrap();

@@ -98,7 +98,8 @@ impl Rebuilder {
 
     fn build_hunt_binary(&self, package: &str, compiler_output: Stdio) -> Result<PathBuf> {
         let script = self.workspace_root.join("tools/hunt/build");
-        let output = Command::new(&script)
+        let output = Command::new("bash")
+            .arg(&script)
             .arg(package)
             .stdin(Stdio::null())
             .stderr(compiler_output)
