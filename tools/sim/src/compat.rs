@@ -2,8 +2,8 @@
 
 use crate::imp;
 use crate::options::{Frame, Hooks, LockWait, MAX_LOCK_WAITS, Profiler, ThreadInit};
+use crate::os::OwnedFd;
 use std::io;
-use std::os::fd::OwnedFd;
 use std::time::Duration;
 
 #[doc(hidden)]

@@ -123,7 +123,9 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
         None => String::new(),
     };
     println!("To list its contents:                  tar tvf {name}");
-    println!("To see your score before you upload:   make grade{lab_argument}");
+    if lab::HAS_MAKE {
+        println!("To see your score before you upload:   make grade{lab_argument}");
+    }
     Ok(())
 }
 
@@ -172,10 +174,12 @@ fn suggest_lab2_if_only_raft_is_written(starter_files: &[&StudentFile]) {
         .iter()
         .all(|file| starter_files.contains(&file))
     {
-        println!(
-            "If you meant to submit Lab 2, run: {}",
+        let command = if lab::HAS_MAKE {
             Lab::Two.pack_command()
-        );
+        } else {
+            "cargo run -p handin 2"
+        };
+        println!("If you meant to submit Lab 2, run: {command}");
     }
 }
 

@@ -7,7 +7,7 @@ use crate::test::Test;
 use crate::{entry_points, environment, terminal, thread_limit};
 use lines::PassedLine;
 use record::actions::Action;
-use std::os::fd::AsFd;
+use sim::os::AsFd;
 use std::process::ExitCode;
 use std::time::Duration;
 

@@ -38,6 +38,9 @@ pub const SIMULATION_NEEDS_LINUX: &str = "\
     On other systems, use the dev container: open this folder in VS Code and choose\n\
     \"Reopen in Container\". See \"Dev container\" in docs/setup.md.";
 
+/// Whether the Makefile's commands work on this platform. If not, no message may recommend one.
+pub const HAS_MAKE: bool = cfg!(unix);
+
 /// The sentence that explains why the tests of 2D did not run.
 pub const PART_2D_SKIPPED: &str =
     "2D was skipped: to opt in, add `crate::enable_2d_tests!();` to raft.rs (see docs/lab2.md).";

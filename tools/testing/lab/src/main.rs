@@ -19,7 +19,8 @@ usage: lab part|name|handin|tests|hunts|costs LAB
 const IS_SIMULATION_SUPPORTED: bool = cfg!(all(
     target_os = "linux",
     any(target_arch = "x86_64", target_arch = "aarch64"),
-    target_env = "gnu"
+    target_env = "gnu",
+    not(as_macos)
 ));
 
 fn main() -> ExitCode {

@@ -7,8 +7,10 @@
 pub fn check_decoded_types() {
     let mut options = labgob::TrackingOptions::default();
     // The lab's own tools try to decode bytes whose type they do not know.
-    options.is_checked =
-        |caller| caller.file().starts_with("raft/src/") || caller.file().starts_with("kvraft/src/");
+    options.is_checked = |caller| {
+        let file = sim::os::source_file(caller);
+        file.starts_with("raft/src/") || file.starts_with("kvraft/src/")
+    };
     options.run = |bookkeeping| sim::unsimulated(bookkeeping);
     labgob::track_types(options);
 }

@@ -78,7 +78,8 @@ fn function_display_name(name: &str) -> &str {
         _ => name,
     };
     // A type argument may be a closure too, so only the ends of the name count.
-    if base_name.contains("{closure") || name.ends_with('}') {
+    // Microsoft's debug info writes `closure$0`.
+    if base_name.contains("{closure") || base_name.contains("closure$") || name.ends_with('}') {
         return "";
     }
     base_name
@@ -92,7 +93,7 @@ pub(super) fn symbolized_frames(backtrace: &Backtrace) -> Vec<sim::Frame> {
 
 fn frame_from_symbol(symbol: &BacktraceSymbol) -> Option<sim::Frame> {
     Some(sim::Frame {
-        file: symbol.filename()?.to_path_buf(),
+        file: sim::os::with_forward_slashes(symbol.filename()?),
         line: symbol.lineno()?,
         function: symbol
             .name()
@@ -254,6 +255,7 @@ mod tests {
         for (name, expected) in [
             ("retry<(), client::put::{closure_env#0}>", "retry"),
             ("{closure#0}<u8>", ""),
+            ("raft::raft::impl$3::start::closure$0", ""),
             ("Clerk<T>::put::{{closure}}", ""),
         ] {
             assert_eq!(function_display_name(name), expected);

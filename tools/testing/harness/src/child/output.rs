@@ -4,9 +4,9 @@
 //! Write errors are ignored, because they mean that the output is no longer being read.
 
 use crate::terminal::format_for_terminal;
+use sim::os::AsFd;
 use std::fs::File;
 use std::io::Write;
-use std::os::fd::AsFd;
 
 /// Writes to standard output. This bypasses std's buffer, so an unfinished line from `print!` may
 /// appear after this text, or never.

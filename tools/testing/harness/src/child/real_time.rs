@@ -14,6 +14,7 @@ const THREAD_SAMPLE_INTERVAL: Duration = Duration::from_millis(5);
 /// Runs a test, and returns the warning about leaked threads if there is one. If the test fails,
 /// the process exits instead.
 pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> Option<String> {
+    sim::os::request_precise_timers();
     let wants_report = request.wants_report();
     if wants_report {
         record::enable();

@@ -6,9 +6,8 @@
 use super::{ipc, source_files};
 use crate::protocol::{self, RunRequest};
 use serde::{Deserialize, Serialize};
+use sim::os::OwnedFd;
 use std::io::{BufRead, BufReader, Write};
-use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -64,8 +63,8 @@ pub(super) fn replay(segments: Vec<usize>, failure: FailurePoint) -> Option<Vec<
 }
 
 fn run_replay(request: &RunRequest) -> std::io::Result<Option<Trace>> {
-    let (mut socket, replay_socket) = UnixStream::pair()?;
-    socket.set_read_timeout(Some(REPLAY_TIMEOUT))?;
+    let (mut socket, replay_socket) = sim::os::socket_pair()?;
+    sim::os::set_read_timeout(&socket, REPLAY_TIMEOUT)?;
     socket.write_all(&protocol::encode_line(request)?)?;
     // The replay inherits the variable that makes it act as a child.
     let mut process = Command::new(std::env::current_exe()?)

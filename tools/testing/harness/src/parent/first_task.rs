@@ -24,12 +24,17 @@ pub(super) fn check_raft_elects_a_leader() -> Result<bool> {
     }
     let output = cargo.output().context("cannot start cargo")?;
     if !output.status.success() {
+        let next_command = if lab::HAS_MAKE {
+            "make next"
+        } else {
+            "cargo test -p raft 2a"
+        };
         eprintln!(
             "\nerror: {test} failed, so the other tests did not run\n  \
              It is the first test of Lab 2, and all later tests need a Raft that passes it.\n  \
              To replay it, run:\n    \
              {command_to_repeat}\n\n\
-             next: read docs/lab2.md, and run `make next` after each change\n"
+             next: read docs/lab2.md, and run `{next_command}` after each change\n"
         );
     }
     Ok(output.status.success())

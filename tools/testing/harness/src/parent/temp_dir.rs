@@ -1,9 +1,8 @@
 //! Temporary folders. The `tempfile` crate would add several seconds to a student's first build,
 //! because it depends on `rustix`.
 
-use std::fs::{self, DirBuilder};
+use std::fs;
 use std::io::Result;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 /// A new folder that only this user can access. Dropping the value removes the folder.
@@ -20,7 +19,7 @@ impl TempDir {
     pub(super) fn new_in(parent: &Path) -> Result<TempDir> {
         let name = format!("lab-{:016x}", rand::random::<u64>());
         let path = std::path::absolute(parent.join(name))?;
-        DirBuilder::new().mode(0o700).create(&path)?;
+        sim::os::create_temp_dir(&path)?;
         Ok(TempDir { path })
     }
 

@@ -1,0 +1,22 @@
+//! The types that are the same on all platforms.
+
+/// The size of a terminal, in characters. Both numbers are 0 if the terminal does not know them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TerminalSize {
+    /// The height.
+    pub rows: usize,
+    /// The width.
+    pub columns: usize,
+}
+
+/// What ended a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ExitCause {
+    /// It exited with a code.
+    Exited,
+    /// It called `abort`.
+    Aborted,
+    /// The kernel or another process killed it.
+    Killed,
+}
