@@ -208,6 +208,10 @@ impl<'a> Context<'a> {
 /// Hides the caller's settings from a command, except those that the check itself has set.
 fn isolate(command: Cmd<'_>) -> Command {
     let mut command = Command::from(command);
+    // Checks share build folders, so one must not start with the failure of another.
+    if !command.get_envs().any(|(own, _)| own == "LAB_MEMORY") {
+        command.env("LAB_MEMORY", "0");
+    }
     for (name, _) in env::vars_os() {
         let text = name.to_string_lossy();
         let is_hidden = text.starts_with("LAB_") || HIDDEN_VARIABLES.contains(&&*text);

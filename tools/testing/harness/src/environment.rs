@@ -52,7 +52,8 @@ const FALSY_VALUES: [&str; 5] = ["0", "false", "no", "n", "off"];
 /// All `LAB_*` variables, in the order in which `docs/variables.md` lists them.
 ///
 /// A variable that is empty or has a value such as `0` or `off` is treated as unset. The exceptions
-/// are `LAB_PICTURE=0`, which disables failure reports, and `LAB_SIM=0` in `make next`.
+/// are `LAB_PICTURE=0`, which disables failure reports, `LAB_MEMORY=0`, and `LAB_SIM=0` in
+/// `make next`.
 pub const VARIABLES: &[Variable] = &[
     Variable {
         name: "LAB_SIM",
@@ -222,6 +223,15 @@ pub const VARIABLES: &[Variable] = &[
             simulation.template.sites = Some(value.into());
             Ok(())
         },
+    },
+    Variable {
+        name: "LAB_MEMORY",
+        meaning: "Lets `make next`, `make sim` and `make hunt` remember failures. 0 turns that off.",
+        values: "1",
+        default: "on",
+        is_for_simulations: false,
+        is_for_maintainers: true,
+        apply: |_, _, value| expect_one_of(&TRUTHY_VALUES, value),
     },
 ];
 
@@ -419,6 +429,11 @@ pub fn strategy_from_env() -> Result<sim::Strategy> {
     }
     let (_, simulation) = parse_settings(&values)?;
     Ok(simulation.template.strategy)
+}
+
+/// Returns whether failures are remembered, which they are unless `LAB_MEMORY` turns that off.
+pub(crate) fn is_memory_enabled() -> bool {
+    non_empty_var("LAB_MEMORY").is_none_or(|value| !is_one_of(&FALSY_VALUES, &value))
 }
 
 /// Returns the value of an environment variable, or `None` if it is unset or empty.
