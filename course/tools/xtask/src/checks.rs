@@ -120,6 +120,11 @@ pub const FUNCTION_CHECKS: &[FunctionCheck] = &[
         "The whole workspace compiles with the oldest Rust that the README allows.",
     ),
     check(
+        "platforms/windows",
+        platforms::check_windows,
+        "The labs' tests and handin compile without warnings for Windows.",
+    ),
+    check(
         "play/no-leader",
         play::check_starter_code,
         "The starter code elects no leader, and the page says so.",

@@ -153,7 +153,7 @@ fn exec_instructor_tool(package: &str, binary: &str, arguments: &[OsString]) -> 
 /// there, which a test process must send back to prove that it passed. Student code could otherwise
 /// steal the token and fake a pass.
 fn forbid_memory_inspection() {
-    #[cfg(target_os = "linux")]
+    #[cfg(all(target_os = "linux", not(as_macos)))]
     {
         use rustix::process::{DumpableBehavior, set_dumpable_behavior};
         // This call can fail only if its argument is invalid.

@@ -89,7 +89,7 @@ impl CpuTicks {
     fn read() -> Option<CpuTicks> {
         let proc_stat = std::fs::read_to_string("/proc/stat").ok()?;
         let own_ticks = ProcessStat::read_current()?.cpu_ticks;
-        #[cfg(target_os = "linux")]
+        #[cfg(all(target_os = "linux", not(as_macos)))]
         if let Ok(affinity) = rustix::thread::sched_getaffinity(None) {
             return CpuTicks::parse(&proc_stat, own_ticks, |core| affinity.is_set(core));
         }
@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn parses_the_real_proc_stat_but_not_a_malformed_one() {
-        if cfg!(target_os = "linux") {
+        if cfg!(all(target_os = "linux", not(as_macos))) {
             assert!(CpuTicks::read().is_some());
         }
         for text in ["", "cpu0 1 2\n", "cpu0 x\n"] {

@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn reads_the_current_process_on_linux() {
-        let is_linux = cfg!(target_os = "linux");
+        let is_linux = cfg!(all(target_os = "linux", not(as_macos)));
         assert_eq!(ProcessStat::read_current().is_some(), is_linux);
     }
 }

@@ -18,14 +18,14 @@ const KILL_RETRY_DELAY: Duration = Duration::from_millis(2);
 /// otherwise go to `init`, and the grader could no longer find it.
 pub fn become_subreaper() {
     // If this fails, only processes that have left their process group can escape.
-    #[cfg(target_os = "linux")]
+    #[cfg(all(target_os = "linux", not(as_macos)))]
     let _ = rustix::process::set_child_subreaper(Some(getpid()));
 }
 
 /// Makes the kernel send `SIGTERM` to this process when its parent exits for any reason.
 pub fn terminate_with_parent() {
     // If this fails, Ctrl-C still stops both processes.
-    #[cfg(target_os = "linux")]
+    #[cfg(all(target_os = "linux", not(as_macos)))]
     let _ = rustix::process::set_parent_process_death_signal(Some(Signal::TERM));
 }
 

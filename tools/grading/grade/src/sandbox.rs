@@ -23,10 +23,11 @@
 //! On a kernel that lacks Landlock or seccomp, the sandbox is weaker, and [`missing_protections`]
 //! reports that. Systems other than Linux have no sandbox.
 
-#[cfg(target_os = "linux")]
+#[cfg(all(target_os = "linux", not(as_macos)))]
 mod linux;
 #[cfg(all(
     target_os = "linux",
+    not(as_macos),
     any(target_arch = "x86_64", target_arch = "aarch64")
 ))]
 mod seccomp;
@@ -80,7 +81,7 @@ pub struct SandboxPolicy {
 /// Returns a command that runs the policy's program in the sandbox. Any arguments that the caller
 /// adds are passed on to that program.
 pub fn sandboxed_command(policy: &SandboxPolicy) -> Command {
-    let grader = if cfg!(target_os = "linux") {
+    let grader = if cfg!(all(target_os = "linux", not(as_macos))) {
         // This path refers to the running binary even if its file has been replaced.
         PathBuf::from("/proc/self/exe")
     } else {
@@ -112,7 +113,7 @@ pub fn sandboxed_command(policy: &SandboxPolicy) -> Command {
 /// fails.
 pub fn enter_and_exec(policy: &SandboxPolicy) -> ExitCode {
     let program = &policy.command_line[0];
-    #[cfg(target_os = "linux")]
+    #[cfg(all(target_os = "linux", not(as_macos)))]
     if let Err(error) = linux::apply_policy(policy) {
         eprintln!("cannot sandbox {}: {error:#}", program.display());
         return ExitCode::FAILURE;
@@ -153,8 +154,8 @@ pub fn describe_lower_file_limit(file_bytes: u64) -> Option<String> {
 
 /// Returns one warning for each part of the sandbox that this machine cannot enforce.
 pub fn missing_protections() -> Vec<&'static str> {
-    #[cfg(target_os = "linux")]
+    #[cfg(all(target_os = "linux", not(as_macos)))]
     return linux::missing_protections();
-    #[cfg(not(target_os = "linux"))]
+    #[cfg(any(as_macos, not(target_os = "linux")))]
     vec!["no sandbox on this system. Student code will run with your full permissions."]
 }

@@ -214,7 +214,7 @@ fn remove_all_but_marker(dir: &Path) -> io::Result<()> {
 
 /// Returns false if `dir` does not exist or is on a file system that is mounted `noexec`.
 fn allows_execution(dir: &Path) -> bool {
-    #[cfg(target_os = "linux")]
+    #[cfg(all(target_os = "linux", not(as_macos)))]
     if let Ok(file_system) = rustix::fs::statvfs(dir) {
         let noexec = rustix::fs::StatVfsMountFlags::NOEXEC;
         return !file_system.f_flag.contains(noexec);

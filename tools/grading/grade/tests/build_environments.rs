@@ -3,7 +3,7 @@
 //! For speed, these tests use a stub workspace whose crates have the lab's names but almost no
 //! code.
 
-#![cfg(target_os = "linux")]
+#![cfg(all(target_os = "linux", not(as_macos)))]
 
 use landlock::{
     ABI, Access, AccessFs, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetStatus,

@@ -1,6 +1,6 @@
 //! Tests the sandbox by running a shell, a compiler or this test binary inside it.
 
-#![cfg(target_os = "linux")]
+#![cfg(all(target_os = "linux", not(as_macos)))]
 
 use libc::{EACCES, ENOSYS, EPERM, c_long};
 use rustix::process::getuid;

@@ -251,9 +251,9 @@ fn is_http(name: &[u8]) -> bool {
 /// Whether the client has closed the connection. Does not block or consume any input.
 fn has_disconnected(socket: &TcpStream) -> bool {
     // Linux reports the hang-up even if unread commands precede it.
-    #[cfg(target_os = "linux")]
+    #[cfg(all(target_os = "linux", not(as_macos)))]
     let hang_up = PollFlags::HUP | PollFlags::RDHUP;
-    #[cfg(not(target_os = "linux"))]
+    #[cfg(any(as_macos, not(target_os = "linux")))]
     let hang_up = PollFlags::HUP;
 
     let mut sockets = [PollFd::new(socket, PollFlags::IN | hang_up)];

@@ -1,9 +1,4 @@
 //! Checks the failure messages that students read, using simulations of the sample tests.
-#![cfg(all(
-    target_os = "linux",
-    any(target_arch = "x86_64", target_arch = "aarch64"),
-    target_env = "gnu"
-))]
 #![allow(
     clippy::unwrap_used,
     reason = "clippy.toml allows this in tests, but not in their helpers"
@@ -91,6 +86,7 @@ fn mask_digits_after(marker: &str, text: &str) -> String {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn messages_match_the_snapshot() {
     let binary = SampleBinaryCopy::create();
     let mut actual = String::new();
@@ -115,6 +111,7 @@ fn messages_match_the_snapshot() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn diagnosis_shows_the_call_that_sent_the_rpc() {
     let binary = SampleBinaryCopy::create();
     let evidence = evidence_in(&simulate(&binary, "leads_without_votes").text);
@@ -131,6 +128,7 @@ fn diagnosis_shows_the_call_that_sent_the_rpc() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn diagnosis_shows_the_last_persist_before_the_crash() {
     let binary = SampleBinaryCopy::create();
     let evidence = evidence_in(&simulate(&binary, "forgets_its_vote").text);
@@ -142,6 +140,7 @@ fn diagnosis_shows_the_last_persist_before_the_crash() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn diagnosis_shows_the_send_on_the_apply_channel_whichever_side_waited() {
     let binary = SampleBinaryCopy::create();
     let evidence = evidence_in(&simulate(&binary, "applies_out_of_order").text);
@@ -154,6 +153,7 @@ fn diagnosis_shows_the_send_on_the_apply_channel_whichever_side_waited() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn release_of_a_lock_is_not_taken_for_a_send() {
     let binary = SampleBinaryCopy::create();
     let text = simulate(&binary, "calls_a_locked_server_between_entries").text;
@@ -162,6 +162,7 @@ fn release_of_a_lock_is_not_taken_for_a_send() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn panic_in_a_call_to_a_server_is_about_that_server() {
     let binary = SampleBinaryCopy::create();
     let text = simulate(&binary, "panics_in_a_call_to_a_server").text;
@@ -170,6 +171,7 @@ fn panic_in_a_call_to_a_server_is_about_that_server() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn panic_lists_the_code_that_led_to_it_and_no_other() {
     let source = include_str!("sample/executed_code.rs");
     let expected = ["apply", "commit", "run_applier"].map(|name| {
@@ -190,6 +192,7 @@ fn panic_lists_the_code_that_led_to_it_and_no_other() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn no_code_is_listed_if_the_traced_replay_is_a_different_run() {
     let binary = SampleBinaryCopy::create();
     let env = [("LAB_SIM", "1"), ("TMPDIR", binary.dir().to_str().unwrap())];
@@ -199,6 +202,7 @@ fn no_code_is_listed_if_the_traced_replay_is_a_different_run() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn slow_traced_replay_does_not_turn_a_failure_into_a_pass() {
     let output = simulate(&SampleBinaryCopy::create(), "fails_late_and_replays_slowly");
     // Only the recorded run has a diagnosis, and only that run waits for the traced one.
@@ -206,6 +210,7 @@ fn slow_traced_replay_does_not_turn_a_failure_into_a_pass() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn diagnosis_in_real_time_shows_no_call_sites() {
     let evidence = evidence_in(&run_sample("forgets_its_vote", &[]).text).join("\n");
     assert!(evidence.contains("RequestVote"), "{evidence}");
@@ -213,6 +218,7 @@ fn diagnosis_in_real_time_shows_no_call_sites() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn report_and_grader_get_the_same_diagnosis_as_the_terminal() {
     let test = "forgets_its_vote";
     let binary = SampleBinaryCopy::create();

@@ -81,7 +81,7 @@ fn assert_finished_within(started: Instant, seconds: u64) {
 /// Returns a process's state as `ps` prints it, or an empty string if there is no such process.
 fn process_state(pid: &str) -> String {
     // A minimal Linux system has no `ps`.
-    if cfg!(target_os = "linux") {
+    if cfg!(all(target_os = "linux", not(as_macos))) {
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
         let (_, after_name) = stat.rsplit_once(") ").unwrap_or_default();
         return after_name.chars().take(1).collect();
@@ -149,10 +149,8 @@ fn leak_policy_decides_the_result_of_a_leaking_test() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn simulation_ignores_the_childs_environment() {
-    if !harness::CAN_SIMULATE {
-        return;
-    }
     let mut command = sample_command(&[]);
     command.env("LAB_SEED", "5").env("LAB_PICTURE", "yes");
     let run = TestRun {
@@ -163,10 +161,8 @@ fn simulation_ignores_the_childs_environment() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn raft_rules_are_checked_only_on_request() {
-    if !harness::CAN_SIMULATE {
-        return;
-    }
     let run = |judged| TestRun {
         simulation: Some(SimulatedRun {
             judged,
@@ -188,10 +184,8 @@ fn raft_rules_are_checked_only_on_request() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn late_panic_is_returned_as_a_warning_only_in_a_hunt_trial() {
-    if !harness::CAN_SIMULATE {
-        return;
-    }
     let warnings = |hunted: Option<String>| {
         let run = TestRun {
             simulation: Some(SimulatedRun {
@@ -238,8 +232,8 @@ fn oversized_failure_message_is_truncated_instead_of_lost() {
     assert!(message.len() > 1000, "{}", message.len());
 }
 
-#[cfg(target_os = "linux")]
 #[test]
+#[cfg_attr(any(as_macos, not(target_os = "linux")), ignore = "needs Linux")]
 fn panic_message_is_reported_even_if_symbolizing_the_backtrace_hangs() {
     let binary = support::SampleBinaryCopy::create();
     let run = TestRun {
@@ -370,8 +364,8 @@ fn buffered_output_and_result_are_read_after_the_child_has_exited() {
 
 /// The parent still gets the test's result if the child leaves behind a process that it cannot
 /// kill. That process is in another process group, and keeps writing to the pipe and the socket.
-#[cfg(target_os = "linux")]
 #[test]
+#[cfg_attr(any(as_macos, not(target_os = "linux")), ignore = "needs Linux")]
 fn escaped_process_does_not_hide_the_result() {
     for (report_command, should_pass) in [("pass", true), ("", false)] {
         let dir = tempfile::tempdir().unwrap();
@@ -394,8 +388,8 @@ fn escaped_process_does_not_hide_the_result() {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[test]
+#[cfg_attr(any(as_macos, not(target_os = "linux")), ignore = "needs Linux")]
 fn safe_code_cannot_read_the_token() {
     use std::os::unix::fs::PermissionsExt;
     use std::os::unix::process::CommandExt;
@@ -419,10 +413,8 @@ fn safe_code_cannot_read_the_token() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn a_busy_loop_is_a_limit_of_the_simulator_but_a_deadlock_is_not() {
-    if !harness::CAN_SIMULATE {
-        return;
-    }
     for (test, is_limit) in [
         ("spins", true),
         ("loops_through_a_channel", true),

@@ -1,9 +1,4 @@
 //! Runs the sample tests with `LAB_SIM=1`, as a student would, and checks the output.
-#![cfg(all(
-    target_os = "linux",
-    any(target_arch = "x86_64", target_arch = "aarch64"),
-    target_env = "gnu"
-))]
 #![allow(
     clippy::unwrap_used,
     reason = "clippy.toml allows this in tests, but not in their helpers"
@@ -57,6 +52,7 @@ fn failed_seed(output: &RunOutput) -> &str {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn output_matches_the_case_file() {
     support::run_case_file(include_str!("cases/simulation.txt"));
 }
@@ -64,6 +60,7 @@ fn output_matches_the_case_file() {
 /// A seed gives the same run in a forked process as in a newly started one. The hunt finds failures
 /// in forks but replays them in new processes, so it depends on this.
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn run_in_a_fork_matches_the_run_in_a_new_process() {
     let output =
         capture_output(sample_command(&["compare-forks"]).env("RUST_LOG", "harness=debug"));
@@ -77,6 +74,7 @@ fn run_in_a_fork_matches_the_run_in_a_new_process() {
 
 /// The hunt compares brief failures with full ones by their first lines.
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn a_brief_failure_has_the_same_first_line_but_no_backtrace_or_diagnosis() {
     for (test, detail) in [
         ("panics_in_a_go_statement", " in panics_in_a_go_statement"),
@@ -95,6 +93,7 @@ fn a_brief_failure_has_the_same_first_line_but_no_backtrace_or_diagnosis() {
 
 /// A traced replay would repeat the fork's command line, which is its parent's.
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn a_failed_fork_does_not_start_its_parent_again() {
     let temp_dir = tempfile::tempdir().unwrap();
     let mut command = sample_command(&["compare-brief-failures", "panics_after_a_wakeup"]);
@@ -104,6 +103,7 @@ fn a_failed_fork_does_not_start_its_parent_again() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn a_simulation_has_few_kernel_threads() {
     for (switch, expected) in [
         ("", "  kernel threads: 3\n"),
@@ -139,6 +139,7 @@ fn assert_runs_out_of_stacks(limit: &str, env: &EnvVars<'_>) {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn a_limit_on_data_counts_only_the_top_of_each_stack() {
     let limit = "-d 500000";
     simulate_with_limit(limit, "starts_a_thousand_threads", &[]).assert_passed_with(&[]);
@@ -148,6 +149,7 @@ fn a_limit_on_data_counts_only_the_top_of_each_stack() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn running_out_of_memory_for_stacks_fails_the_test() {
     for switch in ["", "kernel"] {
         assert_runs_out_of_stacks("-v 1500000", &[("LAB_SIM_SWITCH", switch)]);
@@ -155,6 +157,7 @@ fn running_out_of_memory_for_stacks_fails_the_test() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn failed_seed_replays_the_same_failure() {
     let failure_line =
         |output: &RunOutput| text_between(&output.text, "FAILED after", "\n").to_string();
@@ -170,6 +173,7 @@ fn failed_seed_replays_the_same_failure() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn keep_going_lists_every_failed_seed() {
     let env = [("LAB_RUNS", "50"), ("LAB_KEEP_GOING", "1")];
     let text = simulate("fails_now_and_then", &env).text;
@@ -184,6 +188,7 @@ fn keep_going_lists_every_failed_seed() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn lab_twice_keeps_both_traces_in_a_new_trace_folder() {
     let temp_dir = tempfile::tempdir().unwrap();
     let trace_dir = temp_dir.path().join("not/there");
@@ -200,6 +205,7 @@ fn lab_twice_keeps_both_traces_in_a_new_trace_folder() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn lab_twice_fails_a_nondeterministic_test_and_keeps_its_traces() {
     let output = simulate("differs_from_run_to_run", &[("LAB_TWICE", "1")]);
     output.assert_failed_with(&["two runs with the same seed diverged"]);
@@ -213,6 +219,7 @@ fn lab_twice_fails_a_nondeterministic_test_and_keeps_its_traces() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn html_report_and_log_describe_the_simulated_run() {
     let output = simulate(
         "breaks_a_history",
@@ -260,6 +267,7 @@ fn html_report_and_log_describe_the_simulated_run() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn reports_and_logging_do_not_change_a_run() {
     let binary = SampleBinaryCopy::create();
     for (test, expected) in [
@@ -293,6 +301,7 @@ fn reports_and_logging_do_not_change_a_run() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn seed_determines_the_run_under_every_strategy() {
     let binary = SampleBinaryCopy::create();
     for strategy in ["uniform", "priorities", "pauses"] {
@@ -306,6 +315,7 @@ fn seed_determines_the_run_under_every_strategy() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn failure_counts_even_if_the_recorded_rerun_passes() {
     for runs in ["1", "2"] {
         let temp_dir = tempfile::tempdir().unwrap();
@@ -323,6 +333,7 @@ fn failure_counts_even_if_the_recorded_rerun_passes() {
 /// If several seeds fail, an HTML report is written only for the lowest one, because each report
 /// can take several megabytes.
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn only_the_lowest_failed_seed_gets_an_html_report() {
     let binary = SampleBinaryCopy::create();
     let run_many_seeds = |env: &EnvVars<'_>| {
@@ -351,6 +362,7 @@ fn only_the_lowest_failed_seed_gets_an_html_report() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn only_the_newest_html_reports_of_each_test_are_kept() {
     let binary = SampleBinaryCopy::create();
     simulate_with_command(

@@ -24,6 +24,11 @@ pub fn check_macos(context: &Context<'_>) -> Result<()> {
     lint_for_target(context, "aarch64-apple-darwin", &handout_packages(context)?)
 }
 
+pub fn check_windows(context: &Context<'_>) -> Result<()> {
+    let packages = ["raft", "kvraft", "handin"].map(String::from);
+    lint_for_target(context, "x86_64-pc-windows-msvc", &packages)
+}
+
 pub fn check_musl(context: &Context<'_>) -> Result<()> {
     let packages = handout_packages(context)?;
     lint_for_target(context, "x86_64-unknown-linux-musl", &packages)

@@ -94,7 +94,7 @@ impl<'a> Builder<'a> {
     pub fn build_lab_crates(&self, timeout: Duration) -> Result<()> {
         let workspace_dir = self.work_dir.workspace_dir();
         let target_dir = self.work_dir.target_dir();
-        if cfg!(target_os = "linux") {
+        if cfg!(all(target_os = "linux", not(as_macos))) {
             self.cargo.compile_rename_shim()?;
         }
         // Compute the key first, because cargo prunes unused entries from Cargo.lock.

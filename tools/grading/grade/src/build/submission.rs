@@ -268,7 +268,7 @@ impl Builder<'_> {
         let limit_seconds = self.options.build_limit;
         let build_limit = Duration::from_secs(limit_seconds);
         let time_left = deadline.saturating_duration_since(Instant::now());
-        let timeout = if cfg!(target_os = "linux") {
+        let timeout = if cfg!(all(target_os = "linux", not(as_macos))) {
             time_left
         } else {
             build_limit.min(time_left)

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    #[cfg(target_os = "linux")]
+    #[cfg_attr(any(as_macos, not(target_os = "linux")), ignore = "needs Linux")]
     fn distinguishes_excess_cpu_time_from_excess_elapsed_time() {
         let cpu_limit = Duration::from_millis(200);
         let spinning = shell_command("sh -c 'while :; do :; done' & wait");
