@@ -86,13 +86,13 @@ pub fn format_progress() -> String {
 /// Returns the advice for a test that timed out, `idle_time` after its last completed operation. It
 /// suggests `make cost` for a slow test, but not for a stuck one.
 fn progress_advice(idle_time: Duration) -> String {
-    if idle_time <= MAX_IDLE_TIME_OF_SLOW_TEST {
+    let idle_seconds = idle_time.as_secs_f64();
+    if idle_time > MAX_IDLE_TIME_OF_SLOW_TEST {
+        format!("none completed in the last {idle_seconds:.1} s")
+    } else if sim::SUPPORTED {
         "run `make cost` to compare with correct solutions".to_string()
     } else {
-        format!(
-            "none completed in the last {:.1} s",
-            idle_time.as_secs_f64()
-        )
+        format!("the last one completed {idle_seconds:.1} s ago")
     }
 }
 
@@ -272,7 +272,10 @@ mod tests {
 
     #[test]
     fn make_cost_is_suggested_only_while_operations_complete() {
-        assert!(progress_advice(Duration::from_secs(1)).contains("make cost"));
+        assert_eq!(
+            progress_advice(Duration::from_secs(1)).contains("make cost"),
+            sim::SUPPORTED
+        );
         assert_eq!(
             progress_advice(Duration::from_secs(117)),
             "none completed in the last 117.0 s"

@@ -45,7 +45,10 @@ pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<
     let diagnosis = Diagnosis::new(summary, rule)
         .with_cause(Citation::of_conversion(second).with_index(index))
         .with_evidence(Citation::of_conversion(first).with_index(index))
-        .help("run `make hunt LAB=2`, which tests Raft alone and can say more about the cause")
+        .help_if(
+            sim::SUPPORTED,
+            "run `make hunt LAB=2`, which tests Raft alone and can say more about the cause",
+        )
         .help_if(
             analysis.servers.has_snapshots,
             "check how Raft converts log indexes to positions after it has trimmed the log",
