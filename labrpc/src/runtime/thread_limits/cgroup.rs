@@ -24,6 +24,16 @@ pub fn cgroup_limit() -> Option<CgroupLimit> {
     tightest_thread_limit(&max_files, &current_files)
 }
 
+/// Returns the lowest memory limit of this process's cgroups in bytes, if any of them has one.
+pub fn cgroup_memory_limit() -> Option<u64> {
+    let mut limits = read_cgroup_files("memory", "memory.max");
+    limits.extend(read_cgroup_files("memory", "memory.limit_in_bytes"));
+    limits
+        .iter()
+        .filter_map(|limit| limit.trim().parse().ok())
+        .min()
+}
+
 /// Returns how long a CPU quota has throttled this process's cgroup, summed over all cores. Returns
 /// `None` if it has never been throttled.
 ///

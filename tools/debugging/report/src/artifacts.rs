@@ -43,7 +43,17 @@ impl fmt::Display for Artifacts {
 
 /// Writes the log file and the failure report of the current test.
 pub fn write_artifacts(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Artifacts {
-    match try_write_artifacts(analysis, input) {
+    write_artifacts_of_run(analysis, input, None)
+}
+
+/// Like [`write_artifacts`]. If a test is repeated in real time, `run_number` keeps the files of
+/// its runs apart.
+pub fn write_artifacts_of_run(
+    analysis: &Analysis<'_>,
+    input: &ReportInput<'_>,
+    run_number: Option<u64>,
+) -> Artifacts {
+    match try_write_artifacts(analysis, input, run_number) {
         Ok(artifacts) => artifacts,
         Err(error) => Artifacts::NotDrawn {
             why: format!("{error:#}"),
@@ -51,7 +61,11 @@ pub fn write_artifacts(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Arti
     }
 }
 
-fn try_write_artifacts(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Result<Artifacts> {
+fn try_write_artifacts(
+    analysis: &Analysis<'_>,
+    input: &ReportInput<'_>,
+    run_number: Option<u64>,
+) -> Result<Artifacts> {
     let dir = match input.run.and_then(|run| run.folder.clone()) {
         Some(dir) => dir,
         None => create_default_output_dir()?,
@@ -67,6 +81,8 @@ fn try_write_artifacts(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Resu
             file_stem += &format!("-{:04x}", hasher.finish() as u16);
         }
         remove_oldest_seeds(&dir, &test_prefix, &file_stem);
+    } else if let Some(number) = run_number {
+        file_stem += &format!("-run-{number}");
     }
     let write = |extension: &str, contents: String| {
         let path = dir.join(format!("{file_stem}.{extension}"));

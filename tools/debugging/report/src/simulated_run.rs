@@ -92,6 +92,15 @@ pub fn replay_command(package: &str, test_binary: &str, test: &str, seed: u64) -
     )
 }
 
+/// Returns the shell command that runs `test` alone in real time. `binary_command` starts its
+/// binary, and is `None` for the current one.
+pub fn real_time_command(binary_command: Option<&str>, test: &str) -> String {
+    let mut words = Vec::from_iter(env_settings(STRICTER_CHECK_ENV_VARS));
+    words.push(binary_command.map_or_else(current_binary_command, str::to_string));
+    words.push(format!("--exact {test}"));
+    words.join(" ")
+}
+
 /// Returns the package that this test binary belongs to, or `None` if cargo did not start it.
 pub fn package_name() -> Option<String> {
     non_empty_env_var("CARGO_PKG_NAME")
@@ -159,6 +168,15 @@ impl SimulatedRun {
         words.push(binary_command.to_string());
         words.push(format!("--exact {test}"));
         words.join(" ")
+    }
+
+    /// Returns a shell assignment for each setting that changes this run or its checks, besides the
+    /// seed.
+    pub fn variable_settings(&self) -> Vec<String> {
+        let mut settings = Vec::from_iter(self.strategy_setting());
+        settings.extend(self.steps_setting("LAB_STEPS"));
+        settings.extend(env_settings(STRICTER_CHECK_ENV_VARS));
+        settings
     }
 
     /// Returns the `make debug` command for this run, to which the caller can append `AT=` and

@@ -78,24 +78,40 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_RUNS",
-        meaning: "Runs each test with this many consecutive seeds.",
+        meaning: "Runs each test this many times. Simulations use consecutive seeds.",
         values: "a positive integer",
         default: "1",
-        is_for_simulations: true,
+        is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |_, simulation, value| {
-            simulation.seeds_per_test = parse_positive(value)?;
+        apply: |environment, _, value| {
+            environment.runs_per_test = parse_positive(value)?;
             Ok(())
         },
     },
     Variable {
         name: "LAB_KEEP_GOING",
-        meaning: "Continues after a seed fails, and lists all failed seeds at the end.",
+        meaning: "Continues after one of a test's runs fails, and lists all failed runs at the end.",
         values: "1",
-        default: "stop at the first failed seed",
-        is_for_simulations: true,
+        default: "stop at the first failed run",
+        is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |_, simulation, value| enable_flag(&mut simulation.keep_going, value),
+        apply: |environment, _, value| enable_flag(&mut environment.keep_going, value),
+    },
+    Variable {
+        name: "LAB_JOBS",
+        meaning: "Sets how many tests [run at once](tests.md#running-tests-side-by-side).",
+        values: "a positive integer or auto",
+        default: "auto for `make next`, `make test` and simulations; otherwise 1",
+        is_for_simulations: false,
+        is_for_maintainers: false,
+        apply: |environment, _, value| {
+            environment.jobs = Some(if is_one_of(&["auto"], value) {
+                Jobs::Auto
+            } else {
+                Jobs::Fixed(parse_positive(value)? as usize)
+            });
+            Ok(())
+        },
     },
     Variable {
         name: "LAB_STRATEGY",
@@ -282,6 +298,19 @@ pub(crate) struct Environment {
     pub(crate) options: TestOptions,
     /// Whether `RUST_LOG` is set, in which case the tests log to standard error.
     pub(crate) prints_log: bool,
+    pub(crate) runs_per_test: u64,
+    /// Whether to make a test's remaining runs after one has failed.
+    pub(crate) keep_going: bool,
+    /// The value of `LAB_JOBS`, if it is set.
+    pub(crate) jobs: Option<Jobs>,
+}
+
+/// How many tests run at once.
+#[derive(Clone, Copy)]
+pub(crate) enum Jobs {
+    /// As many as the machine can take.
+    Auto,
+    Fixed(usize),
 }
 
 /// The settings for simulated tests. Without `LAB_SIM`, they all have their default values.
@@ -291,9 +320,6 @@ pub(crate) struct SimulationSettings {
     pub(crate) template: SimulatedRun,
     /// The first seed, or `None` to choose one at random.
     pub(crate) first_seed: Option<u64>,
-    pub(crate) seeds_per_test: u64,
-    /// Whether to run a test's remaining seeds after one has failed.
-    pub(crate) keep_going: bool,
     /// The folder in which to keep traces, if any.
     pub(crate) trace_dir: Option<PathBuf>,
     /// Whether to run each seed twice and compare the traces.
@@ -308,14 +334,23 @@ pub(crate) fn read_settings() -> Result<(Environment, SimulationSettings)> {
     parse_settings(&read_lab_variables())
 }
 
-/// Like [`read_settings`], but turns simulation on if the system supports it, unless `LAB_SIM`
-/// turns it off.
+/// Like [`read_settings`], but with the defaults of `make next`. Tests are simulated if the system
+/// supports it, and otherwise run side by side.
 pub(crate) fn read_settings_preferring_simulation() -> Result<(Environment, SimulationSettings)> {
     let mut values = read_lab_variables();
     let is_simulated = values.entry("LAB_SIM".to_string()).or_default();
     if is_simulated.is_empty() && sim::SUPPORTED {
         *is_simulated = "1".to_string();
     }
+    let (mut environment, simulation) = parse_settings(&values)?;
+    environment.jobs.get_or_insert(Jobs::Auto);
+    Ok((environment, simulation))
+}
+
+/// Like [`read_settings`], but always turns simulation on.
+pub(crate) fn read_settings_for_simulation() -> Result<(Environment, SimulationSettings)> {
+    let mut values = read_lab_variables();
+    values.insert("LAB_SIM".to_string(), "1".to_string());
     parse_settings(&values)
 }
 
@@ -356,12 +391,13 @@ fn parse_settings(values: &BTreeMap<String, String>) -> Result<(Environment, Sim
         is_simulated: false,
         options: TestOptions::default(),
         prints_log: non_empty_var("RUST_LOG").is_some(),
+        runs_per_test: 1,
+        keep_going: false,
+        jobs: None,
     };
     let mut simulation = SimulationSettings {
         template: SimulatedRun::default(),
         first_seed: None,
-        seeds_per_test: 1,
-        keep_going: false,
         trace_dir: None,
         checks_determinism: false,
     };
@@ -387,7 +423,7 @@ fn parse_settings(values: &BTreeMap<String, String>) -> Result<(Environment, Sim
         }
     }
 
-    let runs = simulation.seeds_per_test;
+    let runs = environment.runs_per_test;
     if let Some(seed) = simulation.first_seed
         && seed.checked_add(runs - 1).is_none()
     {
@@ -399,6 +435,11 @@ fn parse_settings(values: &BTreeMap<String, String>) -> Result<(Environment, Sim
     if let Some(name) = simulation_variable
         && !environment.is_simulated
     {
+        ensure!(
+            sim::SUPPORTED,
+            "{name} applies only to simulations, but {}",
+            lab::SIMULATION_NEEDS_LINUX
+        );
         bail!("{name} applies only to simulations; set LAB_SIM=1 too");
     }
     ensure!(
@@ -411,7 +452,7 @@ fn parse_settings(values: &BTreeMap<String, String>) -> Result<(Environment, Sim
         "LAB_STRATEGY=slow-places: this strategy needs an instrumented build; use `make sim-races`"
     );
     ensure!(
-        cfg!(target_os = "linux") || !environment.options.counts_threads,
+        cfg!(all(target_os = "linux", not(as_macos))) || !environment.options.counts_threads,
         "LAB_PEAK_THREADS=1: threads can be counted only on Linux"
     );
     Ok((environment, simulation))
@@ -445,6 +486,13 @@ pub(crate) fn non_empty_var(name: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn seed_zero_leaves_the_choice_to_the_runner() {
+        let values = BTreeMap::from([("LAB_SEED".to_string(), "0".to_string())]);
+        let (_, simulation) = parse_settings(&values).unwrap();
+        assert_eq!(simulation.first_seed, None);
+    }
 
     #[test]
     fn flags_accept_y_and_n_in_either_case() {

@@ -19,8 +19,6 @@ pub enum RunKind {
     Quick,
     /// A simulated test in the normal build.
     Optimized,
-    /// A simulated test in the build of `make sim-races`.
-    Races,
     /// A run of the hunt.
     Hunt,
 }

@@ -7,18 +7,22 @@ mod child_process;
 mod child_results;
 mod filter;
 mod first_task;
+mod job_limit;
 mod launcher;
 mod leak_warning;
 mod libtest;
 mod line_reader;
+mod ordered_jobs;
 mod ordered_runner;
 mod outcome;
 mod outcome_log;
 mod own_tests;
 mod printed_output;
+mod real_time_runner;
 mod run_options;
 mod runner;
 mod seed_runner;
+mod seed_search;
 mod skipped;
 mod temp_dir;
 mod test_binary;
@@ -30,29 +34,34 @@ pub use outcome::{FailureSummary, TestOutcome, TestWarning};
 pub use run_options::RunOptions;
 pub use runner::{TestRun, run_test, run_test_with_details};
 pub use seed_runner::random_seed;
+pub use seed_search::{SeedResult, SeedSearch};
 pub use skipped::skip_tests;
-pub use test_binary::{SimulationResults, TestBinary};
+pub use test_binary::{SeededResults, SimulationResults, TestBinary};
 pub use test_result::{FinishedTest, TestFailure, TestPass};
 
 use crate::environment::read_settings;
-use crate::protocol::RunRequest;
+use crate::failure_memory::FailureMemory;
 use crate::terminal::{format_for_terminal, write_stdout};
 use crate::test::Test;
 use anyhow::Result;
 use arguments::Arguments;
 use cargo_command::CargoCommand;
 use lab::{Lab, LabPart};
-use leak_warning::LeakWarningLimit;
-use libtest::{FailureMessage, TestCase};
+use libtest::TestCase;
 use outcome_log::OutcomeLog;
-use runner::HANG_REPORT_TIMEOUT;
+use parking_lot::Mutex;
+use real_time_runner::{RealTimeRunner, RealTimeTests};
 use seed_runner::SeedRunner;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The exit code if a filter matches no test. cargo-nextest uses the same code.
 const NO_MATCH_EXIT_CODE: u8 = 4;
+
+/// The seed of the tools' own tests that are always simulated, unless the user sets `LAB_SIM`. It
+/// is fixed so that `make test` gives the same result each time.
+const TOOL_TEST_SEED: u64 = 1;
 
 /// Runs the tests that the command line selects. The tests in `simulated` are always simulated.
 ///
@@ -71,7 +80,7 @@ pub(crate) fn run(
         write_stdout(arguments::HELP_TEXT.as_bytes());
         return Ok(ExitCode::SUCCESS);
     }
-    let (environment, simulation) = read_settings()?;
+    let (environment, mut simulation) = read_settings()?;
     let names: Vec<&str> = tests
         .iter()
         .chain(simulated)
@@ -91,20 +100,30 @@ pub(crate) fn run(
         return Ok(libtest::exit_code(true));
     }
     let selected = arguments.selected_tests(&names);
-    let options = environment.options.clone();
     let is_simulated = environment.is_simulated;
     let has_steps = !simulation.template.steps.as_slice().is_empty();
+    let replayed_seed = simulation
+        .first_seed
+        .filter(|_| environment.runs_per_test == 1 && lab_under_test().is_some());
+    if !is_simulated && lab_under_test().is_none() {
+        simulation.first_seed = Some(TOOL_TEST_SEED);
+    }
 
-    // Real-time tests measure time and count RPCs, so they would disturb each other in parallel.
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let max_simulations = if is_simulated { cores } else { 1 };
+    let max_simulations = job_limit::max_simulations(&environment);
     // With a single worker, `libtest` prints each test's name before the test runs, on the line
     // where the progress of simulations is shown.
-    let workers = if is_simulated { cores.max(2) } else { 1 };
+    let workers = if is_simulated {
+        max_simulations.max(2)
+    } else {
+        1
+    };
     let seed_runner = SeedRunner::new(
         None,
-        RunOptions::default(),
-        environment,
+        RunOptions {
+            first_seeds: arguments.first_seeds.clone(),
+            ..RunOptions::default()
+        },
+        environment.clone(),
         simulation,
         selected.len(),
         max_simulations,
@@ -117,35 +136,51 @@ pub(crate) fn run(
         )?)),
         None => None,
     };
-    let leak_warning = Arc::new(LeakWarningLimit::default());
-    let mut cases = Vec::new();
-    for &(name, _) in tests {
-        if is_simulated {
-            cases.push(seed_runner.test_case(name, outcome_log.clone()));
-        } else {
-            let request = RunRequest::new(name, options.clone());
-            let limit = lab::time_limit(name).unwrap_or(default_limit);
-            let leak_warning = leak_warning.clone();
-            cases.push(TestCase::new(name, move || {
-                run_in_real_time(limit, request, &leak_warning)
-            }));
-        }
-    }
-    cases.extend(
-        simulated
+    let (real_time_names, simulated_names) =
+        names.split_at(if is_simulated { 0 } else { tests.len() });
+    let is_executed = |name: &&str| {
+        selected.contains(name) && arguments.libtest.executes(skipped::is_skipped(name))
+    };
+    let real_time_runner = Arc::new(RealTimeRunner::start(RealTimeTests {
+        names: real_time_names
             .iter()
-            .map(|(name, _)| seed_runner.test_case(name, outcome_log.clone())),
-    );
+            .copied()
+            .filter(is_executed)
+            .collect(),
+        binary: None,
+        options: RunOptions::default(),
+        environment,
+        default_limit,
+    })?);
+    let real_time_outcomes = Arc::new(Mutex::new(Vec::new()));
+    let mut cases = Vec::new();
+    for name in real_time_names {
+        cases.push(real_time_case(
+            name,
+            real_time_runner.clone(),
+            real_time_outcomes.clone(),
+        ));
+    }
+    let mut simulated_names = simulated_names.to_vec();
+    simulated_names.sort_by_key(|name| !arguments.first_seeds.contains_key(*name));
+    for name in simulated_names {
+        cases.push(seed_runner.test_case(name, outcome_log.clone()));
+    }
     skipped::mark_ignored(&mut cases);
 
     let run_cases = || libtest::run(&arguments.libtest, cases, &selected, workers);
     let mut has_failed = seed_runner.progress.show_while(is_simulated, run_cases);
+    let simulated_outcomes = seed_runner.take_outcomes();
     // `make sim` has a summary of its own, and a list must contain only tests.
     if !is_make_sim && !arguments.libtest.list {
         skipped::print_reason(&selected);
-        print_replay_instructions(&seed_runner.take_outcomes());
+        print_replay_instructions(&real_time_outcomes.lock());
+        print_replay_instructions(&simulated_outcomes);
     }
-    if student_lab.is_some() && has_failed && arguments.filters.is_empty() {
+    if let Some(seed) = replayed_seed {
+        eprint!("{}", passed_replay_note(seed, &simulated_outcomes));
+    }
+    if lab::HAS_MAKE && student_lab.is_some() && has_failed && arguments.filters.is_empty() {
         eprintln!("note: to see only the first graded test that fails, run: make next");
     }
     if let Some(lab) = student_lab {
@@ -167,6 +202,20 @@ fn lab_under_test() -> Option<Lab> {
     [Lab::Two, Lab::Three]
         .into_iter()
         .find(|lab| lab.package() == package)
+}
+
+/// Returns a note if one of `outcomes` passed with `seed`, but is remembered as having failed with
+/// it. Otherwise, returns "".
+pub fn passed_replay_note(seed: u64, outcomes: &[TestOutcome]) -> String {
+    let has_passed = |test: &str| {
+        let mut passed = outcomes.iter().filter(|outcome| outcome.failure.is_none());
+        passed.any(|outcome| outcome.test == test)
+    };
+    let failures = FailureMemory::open().failures();
+    let replayed = failures
+        .iter()
+        .rfind(|failure| failure.seed == Some(seed) && has_passed(&failure.test));
+    replayed.map_or(String::new(), |failure| failure.passed_replay_note())
 }
 
 fn print_replay_instructions(outcomes: &[TestOutcome]) {
@@ -236,33 +285,27 @@ fn no_match_error(filter: &str, package: &str, names: &[&str]) -> String {
     error
 }
 
-/// Runs one test in real time in a child process, and prints its output as it arrives.
-fn run_in_real_time(
-    limit: Duration,
-    mut request: RunRequest,
-    leak_warning: &LeakWarningLimit,
-) -> Result<(), FailureMessage> {
-    leak_warning.adjust(&mut request);
-    // `libtest` has just printed "test test_basic_3a ... ", but the title needs a line of its own.
-    println!();
-    let binary =
-        std::env::current_exe().map_err(|error| format!("cannot find the test binary: {error}"))?;
-    let finished = runner::run_once(
-        &mut Command::new(binary).into(),
-        TrustLevel::Own,
-        request,
-        limit + HANG_REPORT_TIMEOUT,
-        &mut write_stdout,
-    );
-    match finished.result {
-        Ok(pass) => {
-            for warning in &pass.remarks {
-                leak_warning.record(warning);
-            }
-            Ok(())
-        }
-        Err(failure) => Err(format_for_terminal(&failure.summary(), std::io::stdout())),
-    }
+/// Returns a case that waits for the next test of `runner`, and adds its outcome to `outcomes`.
+fn real_time_case(
+    name: &'static str,
+    runner: Arc<RealTimeRunner>,
+    outcomes: Arc<Mutex<Vec<TestOutcome>>>,
+) -> TestCase {
+    TestCase::new(name, move || {
+        // `libtest` has just printed "test test_basic_3a ... ", but the title needs its own line.
+        println!();
+        let (outcome, _) = runner.finish_next_test();
+        assert_eq!(
+            outcome.test, name,
+            "the cases must run in the runner's order"
+        );
+        let result = match &outcome.failure {
+            Some(failure) => Err(format_for_terminal(&failure.message, std::io::stdout())),
+            None => Ok(()),
+        };
+        outcomes.lock().push(outcome);
+        result
+    })
 }
 
 #[cfg(test)]

@@ -7,6 +7,8 @@ mod snapshot;
 mod tests;
 mod wait_graph;
 
+pub(super) use pending_rpc::format_pending_rpcs;
+
 use super::thread_groups::{self, ThreadEntry, ThreadGroup};
 use super::thread_list::{self, ThreadInfo};
 use super::wait_reason::WaitReason;

@@ -2,7 +2,7 @@
 
 use super::output::write_stdout;
 use super::{ipc, lock_ignoring_poison};
-use crate::protocol::ChildMessage;
+use crate::protocol::{ChildMessage, format_warning};
 use crate::terminal::wrap_message;
 use lines::PassedLine;
 use std::sync::{Mutex, MutexGuard};
@@ -33,8 +33,17 @@ pub(super) fn passed_line() -> MutexGuard<'static, Option<PassedLine>> {
 /// Prints a warning and adds it to [`TestPass::remarks`](crate::TestPass::remarks). The test does
 /// not fail.
 pub fn warn(text: &str) {
-    write_stdout(&wrap_message(&format!("warning: {text}\n")));
+    write_stdout(&wrap_message(&format_warning(text)));
     ipc::send_to_parent(ChildMessage::Warning {
+        text: text.to_string(),
+    });
+}
+
+/// Like [`warn`], for a run that never reached the situation that the test checks. With several
+/// seeds, the warning is shown only if all of them give it.
+pub fn warn_of_unchecked_rule(text: &str) {
+    write_stdout(&wrap_message(&format_warning(text)));
+    ipc::send_to_parent(ChildMessage::UncheckedRule {
         text: text.to_string(),
     });
 }

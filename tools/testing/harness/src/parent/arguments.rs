@@ -3,6 +3,7 @@
 use super::filter::matching_names;
 use super::libtest::{LibtestOptions, OutputFormat};
 use anyhow::{Context, Result, bail, ensure};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// The option that names a file to which the outcomes of the simulated tests are written.
@@ -12,6 +13,10 @@ pub(super) const OUTCOMES_OPTION: &str = "--outcomes";
 /// The internal option with which `make sim` says that it has already shown a failure in full.
 pub(super) const AFTER_FAILURE_OPTION: &str = "--after-failure";
 
+/// The internal option with which `make sim` names the tests to start with. Its value is a JSON
+/// object that has the first seed of each.
+pub(super) const FIRST_SEEDS_OPTION: &str = "--first-seeds";
+
 /// The text that `--help` prints.
 pub(super) const HELP_TEXT: &str = "\
 Usage: cargo test -p PACKAGE [FILTER]... [-- OPTION...]
@@ -20,7 +25,7 @@ Runs the tests whose names contain one of the filters, or all tests if there is 
 A filter can also be a pattern of go test -run, such as 3A or 'TestBasic3A|Persist.*3A'.
 
 Each test runs in its own process, and its output is not captured. Environment variables control
-how tests run; for example, LAB_SIM=1 simulates them. See docs/variables.md.
+how tests run; for example, LAB_RUNS=10 repeats each one. See docs/variables.md.
 
 Options:
       --list             List the tests instead of running them
@@ -33,7 +38,7 @@ Options:
       --color WHEN       auto, always or never
       --nocapture, --no-capture, --show-output, --test, -Z OPTION
                          Ignored; accepted because cargo and editors pass them
-      --test-threads N   Ignored; real-time tests run one at a time, and simulations use all cores
+      --test-threads N   Ignored; LAB_JOBS sets how many tests run at once
   -run FILTER            Same as FILTER, as in go test
   -v                     Ignored; accepted because go test has it
   -h, --help             Print this help
@@ -57,14 +62,18 @@ struct UnsupportedOptions {
     hint: &'static str,
 }
 
-const UNSUPPORTED_OPTIONS: [UnsupportedOptions; 9] = [
+const UNSUPPORTED_OPTIONS: [UnsupportedOptions; 10] = [
     UnsupportedOptions {
         names: &["--bench", "-bench", "-benchtime", "-benchmem"],
         hint: "there are no benchmarks, but labrpc's test_benchmark prints its timing",
     },
     UnsupportedOptions {
         names: &["-count", "--count", "-test.count"],
-        hint: "use a shell loop: for i in $(seq 10); do cargo test ... || break; done",
+        hint: "set LAB_RUNS to the number of runs",
+    },
+    UnsupportedOptions {
+        names: &["-parallel"],
+        hint: "set LAB_JOBS to the number of tests that run at once",
     },
     UnsupportedOptions {
         names: &["-race", "--race"],
@@ -75,7 +84,7 @@ const UNSUPPORTED_OPTIONS: [UnsupportedOptions; 9] = [
         hint: "each test has a fixed time limit",
     },
     UnsupportedOptions {
-        names: &["-failfast", "-short", "-parallel", "-cover", "-cpu"],
+        names: &["-failfast", "-short", "-cover", "-cpu"],
         hint: "remove it",
     },
     UnsupportedOptions {
@@ -110,6 +119,8 @@ pub(super) struct Arguments {
     pub(super) outcomes_file: Option<PathBuf>,
     /// Whether [`AFTER_FAILURE_OPTION`] was given.
     pub(super) is_after_failure: bool,
+    /// The value of [`FIRST_SEEDS_OPTION`].
+    pub(super) first_seeds: BTreeMap<String, u64>,
     pub(super) libtest: LibtestOptions,
     /// The arguments without the options of `go test`, which libtest would reject.
     pub(super) for_libtest: Vec<String>,
@@ -183,6 +194,7 @@ impl Arguments {
                 self.outcomes_file = Some(take_value()?.into());
                 self.libtest.omits_failure_list = true;
             }
+            FIRST_SEEDS_OPTION => self.first_seeds = serde_json::from_str(&take_value()?)?,
             "-Z" => drop(take_value()?),
             _ => {
                 self.parse_flag(option)?;

@@ -4,6 +4,7 @@ use crate::protocol::{self, ChildMessage};
 use lines::PassedLine;
 use record::actions::Steps;
 use report::{Artifacts, Mistake};
+use std::time::Duration;
 
 /// The maximum number of warnings to keep, because the code under test can send any number.
 const MAX_WARNINGS: usize = 4;
@@ -34,6 +35,10 @@ pub(super) struct ChildResults {
     pub(super) warnings: Vec<String>,
     /// The warning about the first thread that panicked after the test passed.
     pub(super) late_panic: Option<String>,
+    /// The warning that the test could not check its rule, which is also in `warnings`.
+    pub(super) unchecked_rule: Option<String>,
+    pub(super) leak_warning: Option<String>,
+    pub(super) cpu_time: Option<Duration>,
     pub(super) metrics: Option<String>,
     pub(super) actions: Steps,
     pub(super) artifacts: Option<Artifacts>,
@@ -49,6 +54,10 @@ impl ChildResults {
 
     pub(super) fn has_final_result(&self) -> bool {
         self.final_result.is_some()
+    }
+
+    pub(super) fn has_provisional_failure(&self) -> bool {
+        matches!(self.provisional_result, Some(ReportedResult::Failed { .. }))
     }
 
     /// Handles one line from the child's socket. The line may come from the code under test, so
@@ -84,11 +93,13 @@ impl ChildResults {
                 self.store_result(failure, is_final);
             }
             ChildMessage::SimulatorLimit => self.is_simulator_limit = true,
-            ChildMessage::Warning { text } => {
-                if self.warnings.len() < MAX_WARNINGS {
-                    self.warnings.push(text);
-                }
+            ChildMessage::Warning { text } => self.store_warning(text),
+            ChildMessage::UncheckedRule { text } => {
+                self.unchecked_rule = Some(text.clone());
+                self.store_warning(text);
             }
+            ChildMessage::Leak { text } => self.leak_warning = Some(text),
+            ChildMessage::CpuTime(time) => self.cpu_time = Some(time),
             ChildMessage::LatePanic { text } => {
                 self.late_panic.get_or_insert(text);
             }
@@ -98,10 +109,16 @@ impl ChildResults {
         }
     }
 
+    fn store_warning(&mut self, text: String) {
+        if self.warnings.len() < MAX_WARNINGS {
+            self.warnings.push(text);
+        }
+    }
+
     fn store_result(&mut self, result: ReportedResult, is_final: bool) {
         if is_final {
             self.final_result.get_or_insert(result);
-        } else if !matches!(self.provisional_result, Some(ReportedResult::Failed { .. })) {
+        } else if !self.has_provisional_failure() {
             self.provisional_result = Some(result);
         }
     }

@@ -77,6 +77,18 @@ pub(super) struct LibtestOptions {
     pub(super) omits_failure_list: bool,
 }
 
+impl LibtestOptions {
+    /// Returns whether [`run`] executes a case that the filters select.
+    pub(super) fn executes(&self, is_ignored: bool) -> bool {
+        let is_wanted = if is_ignored {
+            self.ignored || self.include_ignored
+        } else {
+            !self.ignored
+        };
+        is_wanted && !self.list
+    }
+}
+
 enum TestCaseResult {
     Passed,
     Ignored,
@@ -140,7 +152,7 @@ pub(super) fn run(
         filtered_out: total - cases.len(),
         ..RunSummary::default()
     };
-    let runs_ignored = options.ignored || options.include_ignored;
+    let runs_ignored = options.executes(true);
 
     printer.print_header(cases.len());
     if workers == 1 {
@@ -173,6 +185,7 @@ fn run_in_parallel(
     runs_ignored: bool,
     on_result: &mut dyn FnMut(&'static str, TestCaseResult),
 ) {
+    let workers = workers.min(cases.len());
     // None of the sends can fail, because the receivers outlive the senders.
     let (case_sender, queue) = crossbeam_channel::unbounded();
     for case in cases {

@@ -10,23 +10,27 @@ use super::child_results::{ChildResults, ReportedResult};
 use super::launcher::{Launcher, TrustLevel};
 use super::printed_output::PrintedOutput;
 use super::test_result::{FinishedTest, TestFailure, TestPass};
-use crate::protocol::{LeakPolicy, ReportPolicy, RunRequest, TestOptions};
+use crate::protocol::{LeakPolicy, ReportPolicy, RunRequest, TestOptions, format_warning};
 use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
 use report::{Artifacts, SimulatedRun};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// The extra time that a child gets to report a hang after its test's time limit has passed. The
-/// parent then kills the child.
+/// The extra time that a child gets to notice that its test's time limit has passed. If it has not
+/// reported a failure by then, the parent kills it.
 pub(super) const HANG_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a child may take to exit after sending its final result, before it is killed. Coverage
 /// tools need this time, because they write their files at exit.
 const CHILD_EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long a child may take to write the failure report and exit. The test's result is already
-/// final by then, so exceeding this limit loses the report but does not change the result.
-const REPORT_WRITE_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a child may take to explain its failure, and then again to write the failure report.
+/// Either needs about a second of CPU time, but the machine may be overloaded. Exceeding this limit
+/// loses the explanation, but does not change the result.
+const REPORT_WRITE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// How often to check whether a run has been canceled.
+const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The maximum amount of a simulation's output to buffer. The output is buffered so that it can be
 /// replaced if the test fails and is rerun with recording.
@@ -183,16 +187,55 @@ pub(super) fn rerun_with_recording(
     }
 }
 
-/// Like [`run_test_with_details`], but never reruns the test. This function generates the secret
-/// token with which the child reports a pass, and stores it in `request`.
-pub(super) fn run_once(
+/// Like [`run_test_with_details`], but never reruns the test.
+fn run_once(
+    launcher: &mut Launcher,
+    trust: TrustLevel,
+    request: RunRequest,
+    limit: Duration,
+    on_output: &mut dyn FnMut(&[u8]),
+) -> FinishedTest {
+    let mut run = run_child(launcher, trust, request, limit, &|| false, on_output);
+    if let (Ok(pass), Some(warning)) = (&mut run.test.result, run.leak_warning) {
+        on_output(wrap_message(&format_warning(&warning)).as_bytes());
+        pass.remarks.push(warning);
+    }
+    run.test
+}
+
+/// The result of [`run_child`].
+pub(super) struct ChildRun {
+    pub(super) test: FinishedTest,
+    /// The warning about leaked threads, which is in neither the output nor the test's warnings.
+    pub(super) leak_warning: Option<String>,
+    /// The one among the test's warnings that says that it could not check its rule.
+    pub(super) unchecked_rule: Option<String>,
+    /// The CPU time of a pass, or its real time if the child did not report that.
+    pub(super) cpu_time: Duration,
+}
+
+impl From<TestFailure> for ChildRun {
+    fn from(failure: TestFailure) -> ChildRun {
+        ChildRun {
+            test: failure.into(),
+            leak_warning: None,
+            unchecked_rule: None,
+            cpu_time: Duration::ZERO,
+        }
+    }
+}
+
+/// Runs a test in one child process, which is killed early if `is_canceled` returns true. This
+/// function generates the secret token with which the child reports a pass.
+pub(super) fn run_child(
     launcher: &mut Launcher,
     trust: TrustLevel,
     mut request: RunRequest,
     limit: Duration,
+    is_canceled: &dyn Fn() -> bool,
     on_output: &mut dyn FnMut(&[u8]),
-) -> FinishedTest {
-    let deadline = Instant::now() + limit;
+) -> ChildRun {
+    let started = Instant::now();
     // The code under test could find the token in its own process's memory, but nowhere else.
     request.token = format!("{:032x}", rand::random::<u128>());
     request.is_untrusted = trust == TrustLevel::Foreign;
@@ -217,7 +260,11 @@ pub(super) fn run_once(
         }
         on_output(bytes);
     };
-    let has_exited = child.supervise_until(deadline, ChildResults::has_final_result, forward);
+    let mut has_exited = wait_for_result(&mut child, started + limit, is_canceled, forward);
+    if child.results.has_provisional_failure() && !request.is_untrusted {
+        let deadline = Instant::now() + REPORT_WRITE_TIMEOUT;
+        has_exited = wait_for_result(&mut child, deadline, is_canceled, forward);
+    }
     if !has_exited && child.results.has_final_result() {
         wait_for_exit(&mut child, request.is_untrusted, forward);
     }
@@ -268,9 +315,33 @@ pub(super) fn run_once(
     } else {
         return TestFailure::Hung(limit).into();
     };
-    FinishedTest {
-        result: build_test_result(result, results, &request),
-        is_simulator_limit,
+    ChildRun {
+        leak_warning: results.leak_warning.take(),
+        unchecked_rule: results.unchecked_rule.take(),
+        cpu_time: results.cpu_time.unwrap_or(started.elapsed()),
+        test: FinishedTest {
+            result: build_test_result(result, results, &request),
+            is_simulator_limit,
+        },
+    }
+}
+
+/// Supervises a child until it has sent its final result, the deadline has passed or the run is
+/// canceled. Returns true if the child exits first.
+fn wait_for_result(
+    child: &mut ChildProcess,
+    deadline: Instant,
+    is_canceled: &dyn Fn() -> bool,
+    on_output: &mut dyn FnMut(&[u8]),
+) -> bool {
+    loop {
+        let next_poll = deadline.min(Instant::now() + CANCEL_POLL_INTERVAL);
+        if child.supervise_until(next_poll, ChildResults::has_final_result, on_output) {
+            return true;
+        }
+        if child.results.has_final_result() || next_poll == deadline || is_canceled() {
+            return false;
+        }
     }
 }
 
@@ -298,7 +369,7 @@ fn print_and_store_warning(
     warning: String,
     on_output: &mut dyn FnMut(&[u8]),
 ) {
-    on_output(format!("warning: {warning}\n").as_bytes());
+    on_output(format_warning(&warning).as_bytes());
     results.warnings.push(warning);
 }
 

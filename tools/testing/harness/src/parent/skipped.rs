@@ -24,9 +24,13 @@ fn reason_to_skip(test: &str) -> Option<&'static str> {
     test.ends_with(skipped.suffix).then_some(skipped.reason)
 }
 
+pub(super) fn is_skipped(test: &str) -> bool {
+    reason_to_skip(test).is_some()
+}
+
 pub(super) fn mark_ignored(cases: &mut [TestCase]) {
     for case in cases {
-        case.is_ignored |= reason_to_skip(case.name).is_some();
+        case.is_ignored |= is_skipped(case.name);
     }
 }
 

@@ -4,6 +4,8 @@
 //! Each sample runs in its own process, so its threads can share state through statics.
 
 mod executed_code;
+mod many_runs;
+mod slow;
 
 use crossbeam_channel::{Sender, bounded};
 use executed_code::{
@@ -12,9 +14,14 @@ use executed_code::{
 use harness::record::{self, Counterexample, OpKind};
 use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
+use many_runs::{
+    never_checks_its_rule, panics_in_a_slow_kill, partner_signals, partner_waits,
+    warns_with_some_seeds,
+};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use slow::{reports_slowly, waits_for_a_stuck_handler};
 use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::fs::File;
@@ -52,7 +59,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 69] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 76] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -70,6 +77,8 @@ const SAMPLE_TESTS: [harness::Test; 69] = sample_tests! {
     loops_through_a_channel loops_and_fills_memory stays_busy_with_progress analyzes_slowly
     keeps_idle_workers calls_a_locked_server_between_entries panics_in_a_call_to_a_server
     panics_after_a_wakeup panics_later_in_each_run fails_late_and_replays_slowly
+    partner_waits partner_signals panics_in_a_slow_kill never_checks_its_rule warns_with_some_seeds
+    reports_slowly waits_for_a_stuck_handler
 };
 
 fn main() -> ExitCode {

@@ -1,0 +1,292 @@
+//! Runs tests in real time, once or repeatedly, and alone or side by side. The output always has
+//! the order and format of tests that run one after the other.
+
+use super::job_limit::max_real_time_tests;
+use super::launcher::TrustLevel;
+use super::leak_warning::LeakWarningLimit;
+use super::ordered_jobs::start_jobs;
+use super::outcome::{FailureSummary, TestOutcome, TestWarning};
+use super::run_options::RunOptions;
+use super::runner::{self, ChildRun, HANG_REPORT_TIMEOUT};
+use super::test_binary::{TestBinary, launcher_for};
+use super::test_result::TestFailure;
+use crate::environment::Environment;
+use crate::protocol::{RunRequest, format_warning};
+use crate::terminal::{format_for_terminal, wrap_message, write_stdout};
+use anyhow::Result;
+use crossbeam_channel::{Receiver, Sender};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
+
+/// The tests to run, and how to run them.
+pub(super) struct RealTimeTests {
+    pub(super) names: Vec<&'static str>,
+    /// The binary that contains the tests, or `None` if it is the current one.
+    pub(super) binary: Option<TestBinary>,
+    pub(super) options: RunOptions,
+    pub(super) environment: Environment,
+    /// The time limit of a test for which the rubric sets none.
+    pub(super) default_limit: Duration,
+}
+
+/// Runs [`RealTimeTests`]. Dropping it stops those that are still running.
+pub(super) struct RealTimeRunner {
+    shared: Arc<SharedState>,
+    /// The events of each job in order, or `None` if the tests run one at a time.
+    jobs: Option<Receiver<Receiver<RunEvent>>>,
+}
+
+struct SharedState {
+    tests: RealTimeTests,
+    /// The index of the test whose outcome comes next. Any runs of earlier tests are canceled.
+    current_test: AtomicUsize,
+    started_runs: AtomicU64,
+    finished_runs: AtomicU64,
+    leak_warning: LeakWarningLimit,
+}
+
+enum Job {
+    Run {
+        test: usize,
+        number: u64,
+    },
+    /// Follows the last run of a test, and has no events.
+    EndOfTest,
+}
+
+enum RunEvent {
+    Output(Vec<u8>),
+    Finished(Box<FinishedRun>),
+}
+
+struct FinishedRun {
+    child: ChildRun,
+    /// Whether another run overlapped this one.
+    was_beside_others: bool,
+}
+
+struct FailedRun {
+    number: u64,
+    failure: TestFailure,
+    was_beside_others: bool,
+}
+
+impl RealTimeRunner {
+    /// Creates a runner. Tests that run side by side start at once.
+    ///
+    /// # Errors
+    /// Fails if a thread cannot be started.
+    pub(super) fn start(tests: RealTimeTests) -> Result<RealTimeRunner> {
+        let runs_per_test = tests.environment.runs_per_test;
+        let total_runs = runs_per_test.saturating_mul(tests.names.len() as u64);
+        let workers = total_runs.min(max_real_time_tests(&tests.environment) as u64) as usize;
+        let shared = Arc::new(SharedState {
+            tests,
+            current_test: AtomicUsize::new(0),
+            started_runs: AtomicU64::new(0),
+            finished_runs: AtomicU64::new(0),
+            leak_warning: LeakWarningLimit::default(),
+        });
+        let mut jobs = None;
+        if workers > 1 {
+            let queue = list_jobs(Arc::clone(&shared));
+            let shared = Arc::clone(&shared);
+            let work = move |job, events: &Sender<RunEvent>| shared.run_job(job, events);
+            jobs = Some(start_jobs(queue, workers, work)?);
+        }
+        Ok(RealTimeRunner { shared, jobs })
+    }
+
+    /// Waits for the next test, and returns its outcome and its warnings. Unless the options ask
+    /// for a quiet run, the test's output is printed as it arrives.
+    pub(super) fn finish_next_test(&self) -> (TestOutcome, Vec<TestWarning>) {
+        let tests = &self.shared.tests;
+        let test = self.shared.current_test.load(Ordering::SeqCst);
+        let name = tests.names[test];
+        let mut output = Vec::new();
+        let on_output = &mut |bytes: &[u8]| {
+            if tests.options.is_quiet {
+                output.extend_from_slice(bytes);
+            } else {
+                write_stdout(bytes);
+            }
+        };
+        let mut warnings = Vec::new();
+        let mut failures = Vec::new();
+        let mut run_count = 0;
+        while run_count < tests.environment.runs_per_test
+            && (failures.is_empty() || tests.environment.keep_going)
+        {
+            run_count += 1;
+            let run = self.finish_run(test, run_count, on_output);
+            match run.child.test.result {
+                Ok(pass) => warnings.extend(pass.remarks),
+                Err(failure) => failures.push(FailedRun {
+                    number: run_count,
+                    failure,
+                    was_beside_others: run.was_beside_others,
+                }),
+            }
+            if let Some(text) = self.shared.leak_warning.keep_first(run.child.leak_warning) {
+                on_output(wrap_message(&format_warning(&text)).as_bytes());
+                warnings.push(text);
+            }
+        }
+        self.shared.current_test.store(test + 1, Ordering::SeqCst);
+        // Skip this test's canceled runs, up to and including its `EndOfTest`.
+        while self.receive_run(&mut |_| ()).is_some() {}
+
+        let outcome = TestOutcome {
+            test: name.to_string(),
+            output,
+            has_warnings: failures.is_empty() && !warnings.is_empty(),
+            failure: tests.summarize_failures(name, &failures, run_count),
+        };
+        let to_warning = |text| TestWarning {
+            test: name.to_string(),
+            text,
+            replay_command: String::new(),
+        };
+        (outcome, warnings.into_iter().map(to_warning).collect())
+    }
+
+    /// Waits for a run in the background, or makes the run now if there are none of those.
+    fn finish_run(
+        &self,
+        test: usize,
+        number: u64,
+        on_output: &mut dyn FnMut(&[u8]),
+    ) -> FinishedRun {
+        let trust = if self.shared.tests.options.is_quiet {
+            TrustLevel::OneOfMany
+        } else {
+            TrustLevel::Own
+        };
+        self.receive_run(on_output)
+            .unwrap_or_else(|| self.shared.run(test, number, trust, on_output))
+    }
+
+    /// Forwards the next job's output, and returns its run, if it has one.
+    fn receive_run(&self, on_output: &mut dyn FnMut(&[u8])) -> Option<FinishedRun> {
+        for event in self.jobs.as_ref()?.recv().ok()? {
+            match event {
+                // The child wrote to a pipe, so it could not format its text for the terminal.
+                RunEvent::Output(bytes) => match std::str::from_utf8(&bytes) {
+                    Ok(text) if !self.shared.tests.options.is_quiet => {
+                        on_output(format_for_terminal(text, std::io::stdout()).as_bytes());
+                    }
+                    _ => on_output(&bytes),
+                },
+                RunEvent::Finished(run) => return Some(*run),
+            }
+        }
+        None
+    }
+}
+
+impl Drop for RealTimeRunner {
+    fn drop(&mut self) {
+        self.shared.current_test.store(usize::MAX, Ordering::SeqCst);
+        // The channel is closed once every worker has stopped its test's process.
+        self.jobs.iter().flatten().for_each(drop);
+    }
+}
+
+/// Lists the runs of each test in turn, and leaves out those that are canceled before they start.
+fn list_jobs(shared: Arc<SharedState>) -> impl Iterator<Item = Job> {
+    (0..shared.tests.names.len()).flat_map(move |test| {
+        let shared = Arc::clone(&shared);
+        (1..=shared.tests.environment.runs_per_test)
+            .take_while(move |_| !shared.is_canceled(test))
+            .map(move |number| Job::Run { test, number })
+            .chain([Job::EndOfTest])
+    })
+}
+
+impl SharedState {
+    fn is_canceled(&self, test: usize) -> bool {
+        test < self.current_test.load(Ordering::SeqCst)
+    }
+
+    fn run_job(&self, job: Job, events: &Sender<RunEvent>) {
+        let Job::Run { test, number } = job else {
+            return;
+        };
+        // The receiver is gone only if the run was canceled.
+        let send = |event| drop(events.send(event));
+        let on_output = &mut |bytes: &[u8]| send(RunEvent::Output(bytes.to_vec()));
+        let run = self.run(test, number, TrustLevel::OneOfMany, on_output);
+        send(RunEvent::Finished(Box::new(run)));
+    }
+
+    fn run(
+        &self,
+        test: usize,
+        number: u64,
+        trust: TrustLevel,
+        on_output: &mut dyn FnMut(&[u8]),
+    ) -> FinishedRun {
+        let tests = &self.tests;
+        let name = tests.names[test];
+        let request = RunRequest {
+            lists_late_panic: true,
+            omits_leak_warning: self.leak_warning.has_warned(),
+            run_number: (tests.environment.runs_per_test > 1).then_some(number),
+            ..RunRequest::new(name, tests.environment.options.clone())
+        };
+        let limit = lab::time_limit(name).unwrap_or(tests.default_limit) + HANG_REPORT_TIMEOUT;
+
+        let finished_before = self.finished_runs.load(Ordering::SeqCst);
+        self.started_runs.fetch_add(1, Ordering::SeqCst);
+        let child = match launcher_for(tests.binary.as_ref(), &tests.options) {
+            Ok(mut launcher) => {
+                let is_canceled = &|| self.is_canceled(test);
+                runner::run_child(&mut launcher, trust, request, limit, is_canceled, on_output)
+            }
+            Err(failure) => failure.into(),
+        };
+        let was_beside_others = self.started_runs.load(Ordering::SeqCst) > finished_before + 1;
+        self.finished_runs.fetch_add(1, Ordering::SeqCst);
+        FinishedRun {
+            child,
+            was_beside_others,
+        }
+    }
+}
+
+impl RealTimeTests {
+    /// Returns `None` if there are no `failures`.
+    fn summarize_failures(
+        &self,
+        name: &str,
+        failures: &[FailedRun],
+        run_count: u64,
+    ) -> Option<FailureSummary> {
+        let first = failures.first()?;
+        let mut summary = FailureSummary {
+            message: first.failure.summary(),
+            repeats_output: first.failure.was_reported_by_child() && run_count == 1,
+            ..FailureSummary::default()
+        };
+        if run_count > 1 {
+            summary.message += &format!("\n{} of {run_count} runs failed:", failures.len());
+            for run in failures {
+                let message = run.failure.summary();
+                let first_line = message.lines().next().unwrap_or_default();
+                summary.message += &wrap_message(&format!("\n  run {}: {first_line}", run.number));
+            }
+        }
+        if failures.iter().all(|run| run.was_beside_others) {
+            let binary = self.binary.as_ref();
+            let cargo = binary.map(|binary| binary.cargo_command(&self.options));
+            summary.replay_instructions = format!(
+                "note: {name} failed while other tests were running.\n  \
+                 A busy machine can make correct code miss a time limit. To run the test alone:\n    \
+                 {}\n",
+                report::real_time_command(cargo.as_deref(), name)
+            );
+        }
+        Some(summary)
+    }
+}

@@ -1,0 +1,28 @@
+//! Samples that outlast the harness's delays of ten seconds.
+
+use super::LONG_WAIT;
+use harness::record::{self, OpKind};
+use labrpc::Network;
+use std::thread::sleep;
+use std::time::Duration;
+
+/// Blocks the recording, so that the report of a timeout is as slow as on an overloaded machine.
+pub fn reports_slowly() {
+    record::with_rpcs(|_, _| sleep(Duration::from_secs(13)));
+    sleep(LONG_WAIT);
+}
+
+pub fn waits_for_a_stuck_handler() {
+    let net = Network::new();
+    let [(server, end), _] = super::start_locking_servers(&net);
+    record::set_server_count(2);
+    (0..2).for_each(record::server_started);
+    record::register_server_endpoint("to 0", 1);
+    // No thread holds the lock, so the wait has no diagnosis.
+    std::mem::forget(server.0.lock());
+    let _operation = harness::begin_operation("client 1", OpKind::Get("x".to_string()));
+    labrpc::go("client 1", move || {
+        end.call("Sample.Touch", &(), &mut 0_u64);
+    });
+    sleep(LONG_WAIT);
+}
