@@ -18,18 +18,19 @@ mod assignment;
 mod build;
 mod first_failure;
 mod handout;
-mod last_run;
 mod plan;
+mod recheck;
 mod screen;
 mod submission;
 mod summary;
 mod warnings;
 mod watch;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use build::Builder;
 use harness::OrderedRunner;
 use lab::LabPart;
+use recheck::FailureTracker;
 use screen::Screen;
 use std::process::ExitCode;
 
@@ -61,8 +62,13 @@ fn run() -> Result<ExitCode> {
                 || first_failure::run(&builder, &runner, selection, Screen::for_watching());
             watch::run_after_each_save(&builder, run_once)
         }
-        Some("--all") => all_tests::simulate(&builder, selection),
-        Some("--all-races") => all_tests::simulate(&builder.with_races(), selection),
+        Some("--all") => {
+            ensure!(harness::CAN_SIMULATE, lab::SIMULATION_NEEDS_LINUX);
+            let runner = OrderedRunner::for_simulation()?;
+            let tracker = FailureTracker::new(&runner, "sim", selection);
+            all_tests::simulate(&builder, selection, Some(&tracker))
+        }
+        Some("--all-races") => all_tests::simulate(&builder.with_races(), selection, None),
         Some(_) => bail!(USAGE),
     }
 }

@@ -167,6 +167,11 @@ pub fn check_make_next(context: &Context<'_>) -> Result<()> {
     assert_summary(&output, &first_summary)?;
 
     // A run in real time starts with the test that failed last, here the first one of 2B.
+    let _memory = shell.push_env("LAB_MEMORY", "1");
+    let target_dir = shell
+        .var("CARGO_TARGET_DIR")
+        .unwrap_or("target".to_string());
+    shell.remove_path(format!("{target_dir}/debug/next-last-failure"))?;
     context.run_failing(cmd!(shell, "make next LAB=2B SEED=1"))?;
     let output = context.run_failing(cmd!(shell, "make next").env("LAB_SIM", "0"))?;
     let next_step = r#"next: test_basic_agree_2b (docs/lab2.md, "Part 2B: log replication")"#;
