@@ -144,6 +144,7 @@ mod tests {
     use std::io::Read;
 
     #[test]
+    #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
     fn progress_page_is_served_while_the_code_is_built() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();

@@ -411,6 +411,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
     fn an_inconclusive_run_never_fails_a_test() {
         let simulated_run = PlannedRun {
             seeds: 5,
@@ -485,6 +486,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
     fn a_test_that_failed_on_a_busy_machine_is_rerun_with_ten_seeds() {
         let replacement = expect_rerun(&REAL_TIME_RUN, failure_on_busy_machine());
         let expected = PlannedRun {
@@ -503,6 +505,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
     fn one_seed_stands_for_one_run_of_a_test_that_has_not_failed() {
         let options = parse_test_command_line("--tests 14 --runs 3 --must-pass 2 --first-seed 5");
         let mut plan = plan_runs(&options, &options.selected_tests().unwrap());
@@ -513,6 +516,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
     fn exceeding_the_instructors_limit_counts_if_the_test_cannot_be_simulated() {
         let at_limit = Inconclusive::PossibleMachineFailure {
             failure: "no memory".into(),

@@ -13,9 +13,13 @@ use tempfile::TempDir;
 #[test]
 fn output_matches_the_case_files() {
     support::run_case_file(include_str!("cases/general.txt"));
-    if harness::CAN_SIMULATE {
-        support::run_case_file(include_str!("cases/thread_dumps.txt"));
-    }
+}
+
+#[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
+fn output_matches_the_case_files_about_threads() {
+    support::run_case_file(include_str!("cases/std_threads.txt"));
+    support::run_case_file(include_str!("cases/thread_dumps.txt"));
 }
 
 #[test]

@@ -37,6 +37,7 @@ fn assert_rejected(port: u16, method_and_path: &str, headers: &str, reason: &str
 /// The web server serves the URL that `play` printed, and rejects unauthorized, invalid and slow
 /// requests. All the checks share one server, because starting a server runs cargo.
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn server_accepts_only_authorized_and_valid_requests() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_play"));
     // The variable would appear in the replay command.

@@ -7,6 +7,7 @@ use std::process::Command;
 /// In a copy of the workspace, `play` builds the copy's code and not the original's. This could go
 /// wrong because the copy reuses the `play` binary that was built in the original folder.
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn play_in_a_copied_workspace_builds_the_copy() {
     // The copy's manifests are empty, so cargo fails with an error that names the copy.
     let copy = tempfile::Builder::new().prefix("copy").tempdir().unwrap();
