@@ -1,7 +1,8 @@
 //! Deprecated aliases for public items that were renamed.
 
 use crate::{
-    Analysis, Artifacts, DebuggerStop, EventHistory, Recording, ReportInput, SimulatedRun,
+    Analysis, Artifacts, DebuggerStop, EventHistory, Failure, FailureKind, Recording, ReportInput,
+    SimulatedRun,
 };
 use labgob::Field;
 use record::Focus;
@@ -60,7 +61,7 @@ pub fn draw(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Artifacts {
 #[doc(hidden)]
 #[deprecated(note = "renamed to `failure_summary`")]
 pub fn head(message: &str) -> String {
-    crate::failure_summary(message)
+    failure_summary(message)
 }
 
 #[doc(hidden)]
@@ -100,7 +101,7 @@ pub fn story(analysis: &Analysis<'_>, server_thread_failed: bool) -> EventHistor
 #[doc(hidden)]
 #[deprecated(note = "renamed to `with_diagnosis`")]
 pub fn with_reason(message: &str, history: &EventHistory) -> String {
-    crate::with_diagnosis(message, history)
+    with_diagnosis(message, history)
 }
 
 impl<'a> Analysis<'a> {
@@ -142,5 +143,36 @@ impl SimulatedRun {
     #[deprecated(note = "renamed to `replay_command`")]
     pub fn replay(&self, test: &str) -> String {
         self.replay_command(test)
+    }
+}
+
+// These three take a failure as text. The lab itself passes a `Failure`.
+
+#[doc(hidden)]
+pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
+    let mut failure = Failure::from_message(message);
+    failure.add_findings(history);
+    failure.to_string()
+}
+
+#[doc(hidden)]
+pub fn failure_summary(message: &str) -> String {
+    let mut failure = Failure::from_message(message);
+    if message.starts_with(crate::TIMEOUT_MESSAGE_PREFIX) {
+        failure.kind = FailureKind::Timeout;
+    }
+    failure.summary()
+}
+
+impl EventHistory {
+    #[doc(hidden)]
+    pub fn add_executed_code(
+        &mut self,
+        message: &str,
+        failed_segment: usize,
+        list_functions: &dyn Fn(Vec<usize>, &str) -> Vec<String>,
+    ) {
+        let is_diagnosed = Failure::from_message(message).diagnosis.is_some();
+        self.list_executed_code(is_diagnosed, failed_segment, list_functions);
     }
 }

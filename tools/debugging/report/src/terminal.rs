@@ -1,29 +1,13 @@
 //! Formats the parts of a failure message that are printed in the terminal.
 
-use crate::analysis::diagnosis::DIAGNOSIS_PREFIX;
 use crate::analysis::inference::Analysis;
 use crate::analysis::text::{format_seconds, format_time, wrap_line};
+use crate::event_history::EventHistory;
 use crate::event_history::event::{Anchor, Event};
-use crate::event_history::{EventHistory, ExecutedCode, has_diagnosis};
 use crate::explain::client_requests::return_time;
 use record::Invocation;
 use std::collections::HashSet;
 use std::time::Duration;
-
-/// The heading that is printed after a diagnosis if indented lines follow. Without it, they would
-/// look like part of the diagnosis.
-pub const DETAILS_HEADING: &str = "Details of the failure:";
-
-/// The start of the failure message of a test that exceeded its time limit.
-pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
-
-/// The start of a line that names a bug that the failure is not about.
-const ALSO_SEEN_PREFIX: &str = "Also seen: ";
-
-/// The text that is printed instead of a diagnosis if a Get returned a wrong result and no checker
-/// found the cause.
-const SUSPECTED_SERVICE_HINT: &str = "  note: the RPCs between the servers show no bug in Raft
-  help: look in kvraft first, and then at the messages that Raft sends on the apply channel";
 
 /// A test that completes no operation for longer than this is stuck, and not merely slow.
 const MAX_IDLE_TIME_OF_SLOW_TEST: Duration = Duration::from_secs(10);
@@ -93,64 +77,6 @@ fn progress_advice(idle_time: Duration) -> String {
         "run `make cost` to compare with correct solutions".to_string()
     } else {
         format!("the last one completed {idle_seconds:.1} s ago")
-    }
-}
-
-/// Inserts the diagnosis from `history` after the first line of a failure message. A message that
-/// already has a diagnosis keeps it. The functions that ran are added, if `history` has them.
-///
-/// If `history` has no diagnosis, this inserts any hint that it has about where to look.
-pub fn with_diagnosis(message: &str, history: &EventHistory) -> String {
-    let mut message = with_explanation(message, history);
-    for summary in &history.also_seen {
-        message += &format!("\n{}", wrap_line(ALSO_SEEN_PREFIX, summary));
-    }
-    match &history.executed_code {
-        Some(ExecutedCode::OfDiagnosis(code)) => {
-            let code = format_executed_code(code);
-            let mut lines: Vec<&str> = message.splitn(3, '\n').collect();
-            lines.insert(lines.len().min(2), &code);
-            lines.join("\n")
-        }
-        Some(ExecutedCode::BeforeFailure(code)) => {
-            format!("{message}\n{}", format_executed_code(code))
-        }
-        None => message,
-    }
-}
-
-/// Indents a list of functions, and its continuation lines further.
-fn format_executed_code(code: &str) -> String {
-    wrap_line("    ", code).replacen("  ", "", 1)
-}
-
-fn with_explanation(message: &str, history: &EventHistory) -> String {
-    let (first_line, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
-    let explanation = match &history.diagnosis {
-        _ if has_diagnosis(message) => return message.to_string(),
-        Some(diagnosis) => diagnosis.to_string(),
-        None if history.suspects_service => SUSPECTED_SERVICE_HINT.to_string(),
-        None => return message.to_string(),
-    };
-    if rest.starts_with("\n ") {
-        format!("{first_line}\n{explanation}\n{DETAILS_HEADING}{rest}")
-    } else {
-        format!("{first_line}\n{explanation}{rest}")
-    }
-}
-
-/// Shortens a failure message to its first line and the summary of its diagnosis. For a timeout
-/// with a diagnosis, the first line adds nothing and is dropped too.
-pub fn failure_summary(message: &str) -> String {
-    let mut lines = message.lines();
-    let first_line = lines.next().unwrap_or_default();
-    match lines
-        .next()
-        .filter(|line| line.starts_with(DIAGNOSIS_PREFIX))
-    {
-        Some(diagnosis) if first_line.starts_with(TIMEOUT_MESSAGE_PREFIX) => diagnosis.to_string(),
-        Some(diagnosis) => format!("{first_line}\n{diagnosis}"),
-        None => first_line.to_string(),
     }
 }
 
@@ -259,18 +185,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn layer_to_look_in_comes_before_the_details() {
-        let history = EventHistory {
-            suspects_service: true,
-            ..EventHistory::default()
-        };
-        assert_eq!(
-            with_diagnosis("wrong value\n  a fact", &history),
-            format!("wrong value\n{SUSPECTED_SERVICE_HINT}\n{DETAILS_HEADING}\n  a fact")
-        );
-    }
-
-    #[test]
     fn make_cost_is_suggested_only_while_operations_complete() {
         assert_eq!(
             progress_advice(Duration::from_secs(1)).contains("make cost"),
@@ -280,15 +194,5 @@ mod tests {
             progress_advice(Duration::from_secs(117)),
             "none completed in the last 117.0 s"
         );
-    }
-
-    #[test]
-    fn failure_summary_keeps_the_diagnosis_and_drops_a_timeout_line() {
-        assert_eq!(
-            failure_summary("test took longer than 120 seconds\nWhy: x\n  y"),
-            "Why: x"
-        );
-        assert_eq!(failure_summary("a\nWhy: x\n  y"), "a\nWhy: x");
-        assert_eq!(failure_summary("a\n  y"), "a");
     }
 }

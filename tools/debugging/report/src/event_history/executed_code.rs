@@ -1,7 +1,7 @@
 //! Adds to a failure the student's functions that ran in its events.
 
 use super::event::{Anchor, Event};
-use super::{EventHistory, ExecutedCode, has_diagnosis};
+use super::{EventHistory, ExecutedCode};
 use crate::analysis::diagnosis::Layer;
 use crate::analysis::text::format_time;
 use record::{Focus, Rpc, Segments};
@@ -13,13 +13,13 @@ use std::time::Duration;
 pub type FunctionLister<'a> = &'a dyn Fn(Vec<usize>, &str) -> Vec<String>;
 
 impl EventHistory {
-    /// Adds the functions that ran in the events that explain the failure with this `message`.
+    /// Adds the functions that ran in the events that explain the failure.
     /// `failed_segment` is the segment of the simulation in which the failure happened.
     ///
     /// Call this after [`add_call_sites`](Self::add_call_sites).
-    pub fn add_executed_code(
+    pub fn list_executed_code(
         &mut self,
-        message: &str,
+        is_diagnosed_by_test: bool,
         failed_segment: usize,
         list_functions: FunctionLister<'_>,
     ) {
@@ -38,7 +38,7 @@ impl EventHistory {
             line.map(ExecutedCode::OfDiagnosis)
         };
 
-        if has_diagnosis(message) {
+        if is_diagnosed_by_test {
             // The test made the diagnosis, and may have supplied its events.
             let events = self.evidence().filter(|_| self.diagnosis.is_none());
             self.executed_code = describe_diagnosis(events.collect(), "");

@@ -3,7 +3,7 @@
 use super::append::AcknowledgedAppend;
 use super::replay::ReplayOutcome;
 use cluster::DiskCopy;
-use harness::{Diagnosis, record};
+use harness::{Diagnosis, Failure, FailureKind, record};
 use judge::{EntryPromise, TermPromise, VotePromise};
 use std::time::Duration;
 
@@ -58,7 +58,8 @@ impl AuditFinding {
     /// Fails the trial.
     pub(super) fn fail(self) -> ! {
         record::focus_on_server(self.server);
-        harness::fail(&format!("{}\n{}", self.headline, self.diagnosis))
+        let failure = Failure::new(FailureKind::Check, &self.headline);
+        harness::fail_with(failure.with_diagnosis(Some(&self.diagnosis)))
     }
 }
 

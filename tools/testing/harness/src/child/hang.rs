@@ -32,7 +32,8 @@ const MAX_GROUPS_IN_THREAD_DUMP: usize = 18;
 
 /// The description of a hang.
 pub(super) struct HangReport {
-    /// The diagnosis, or else the most relevant operation and threads.
+    pub(super) diagnosis: Option<Diagnosis>,
+    /// The call that is stuck. Without a diagnosis, also the most relevant operation and threads.
     pub(super) shown: String,
     /// The other operations and threads.
     pub(super) appendix: String,
@@ -72,7 +73,8 @@ pub(super) fn analyze_hang() -> HangReport {
     let dump = format_thread_dump(&WaitGraph::new(&groups, |_| None));
     if let Some(diagnosis) = findings::diagnose(&graph) {
         return HangReport {
-            shown: format!("{stuck_call}{diagnosis}"),
+            diagnosis: Some(diagnosis),
+            shown: stuck_call,
             appendix: format!("{progress}{dump}{operations}"),
         };
     }
@@ -82,6 +84,7 @@ pub(super) fn analyze_hang() -> HangReport {
     shown.extend(operations.next());
     shown.extend(threads.by_ref().take(MAX_SHOWN_GROUPS));
     HangReport {
+        diagnosis: None,
         shown,
         appendix: threads.chain(operations).collect(),
     }

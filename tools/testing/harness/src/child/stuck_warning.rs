@@ -3,6 +3,7 @@
 
 use super::{hang, output};
 use crate::terminal::wrap_message;
+use report::Explanation;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -25,9 +26,8 @@ pub(super) fn warn_once_if_stuck() {
         hang::format_pending_rpcs()
     );
     if let Some(diagnosis) = hang::diagnose_stuck_threads() {
-        let diagnosis = diagnosis.to_string();
-        let explanation = diagnosis.trim_start_matches(report::DIAGNOSIS_PREFIX);
-        text += &format!("  note: {explanation}\n");
+        let Explanation { summary, body, .. } = Explanation::from(&diagnosis);
+        text += &format!("  note: {summary}\n{body}\n");
     }
     output::write_stderr(&wrap_message(&text));
 }

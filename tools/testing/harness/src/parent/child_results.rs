@@ -3,7 +3,7 @@
 use crate::protocol::{self, ChildMessage};
 use lines::PassedLine;
 use record::actions::Steps;
-use report::{Artifacts, Mistake};
+use report::{Artifacts, Failure};
 use std::time::Duration;
 
 /// The maximum number of warnings to keep, because the code under test can send any number.
@@ -13,8 +13,7 @@ const MAX_WARNINGS: usize = 4;
 pub(super) enum ReportedResult {
     Passed(Option<PassedLine>),
     Failed {
-        message: String,
-        mistake: Option<Box<Mistake>>,
+        failure: Box<Failure>,
         out_of_threads: bool,
     },
 }
@@ -79,18 +78,15 @@ impl ChildResults {
                 }
             }
             ChildMessage::Failed {
-                message,
-                mistake,
+                failure,
                 out_of_threads,
                 is_final,
             } => {
-                let mistake = mistake.map(Box::new);
-                let failure = ReportedResult::Failed {
-                    message,
-                    mistake,
+                let result = ReportedResult::Failed {
+                    failure,
                     out_of_threads,
                 };
-                self.store_result(failure, is_final);
+                self.store_result(result, is_final);
             }
             ChildMessage::SimulatorLimit => self.is_simulator_limit = true,
             ChildMessage::Warning { text } => self.store_warning(text),

@@ -9,7 +9,7 @@ use super::outcome::{FailureSummary, TestOutcome, TestWarning};
 use super::run_options::RunOptions;
 use super::runner::{self, ChildRun, HANG_REPORT_TIMEOUT};
 use super::test_binary::{TestBinary, launcher_for};
-use super::test_result::TestFailure;
+use super::test_result::FinishedTest;
 use crate::environment::Environment;
 use crate::protocol::{RunRequest, format_warning};
 use crate::terminal::{format_for_terminal, wrap_message, write_stdout};
@@ -68,7 +68,7 @@ struct FinishedRun {
 
 struct FailedRun {
     number: u64,
-    failure: TestFailure,
+    test: FinishedTest,
     was_beside_others: bool,
 }
 
@@ -122,9 +122,9 @@ impl RealTimeRunner {
             let run = self.finish_run(test, run_count, on_output);
             match run.child.test.result {
                 Ok(pass) => warnings.extend(pass.remarks),
-                Err(failure) => failures.push(FailedRun {
+                Err(_) => failures.push(FailedRun {
                     number: run_count,
-                    failure,
+                    test: run.child.test,
                     was_beside_others: run.was_beside_others,
                 }),
             }
@@ -265,14 +265,14 @@ impl RealTimeTests {
     ) -> Option<FailureSummary> {
         let first = failures.first()?;
         let mut summary = FailureSummary {
-            message: first.failure.summary(),
-            repeats_output: first.failure.was_reported_by_child() && run_count == 1,
+            message: first.test.summary(),
+            repeats_output: first.test.failure.is_some() && run_count == 1,
             ..FailureSummary::default()
         };
         if run_count > 1 {
             summary.message += &format!("\n{} of {run_count} runs failed:", failures.len());
             for run in failures {
-                let message = run.failure.summary();
+                let message = run.test.summary();
                 let first_line = message.lines().next().unwrap_or_default();
                 summary.message += &wrap_message(&format!("\n  run {}: {first_line}", run.number));
             }

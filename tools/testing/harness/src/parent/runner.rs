@@ -143,16 +143,14 @@ fn simulate_and_record_failure(
 
     // The grader needs its time to repeat such a test in real time.
     let is_left_to_grader = finished.is_simulator_limit && trust == TrustLevel::Foreign;
-    let is_reported_failure = finished
-        .result
-        .as_ref()
-        .is_err_and(TestFailure::was_reported_by_child);
+    let is_reported_failure = finished.failure.is_some();
     if !has_forwarded_output && !is_recorded && is_reported_failure && !is_left_to_grader {
         let remaining = limit.saturating_sub(started.elapsed());
         if let Some(recorded) =
             rerun_with_recording(launcher, trust, request, remaining, &mut output)
         {
-            finished.result = Err(recorded);
+            finished.result = recorded.result;
+            finished.failure = recorded.failure;
         }
     }
     on_output(&output);
@@ -169,22 +167,18 @@ pub(super) fn rerun_with_recording(
     mut request: RunRequest,
     limit: Duration,
     output: &mut Vec<u8>,
-) -> Option<TestFailure> {
+) -> Option<FinishedTest> {
     request.is_recorded = true;
     let mut recorded_output = Vec::new();
     let finished = run_once(launcher, trust, request, limit, &mut |bytes| {
         recorded_output.extend_from_slice(bytes);
     });
-    match finished.result {
-        Err(failure) if failure.was_reported_by_child() => {
-            *output = recorded_output;
-            Some(failure)
-        }
-        _ => {
-            output.extend_from_slice(format!("{REPLAY_DIVERGED_NOTE}\n").as_bytes());
-            None
-        }
+    if finished.failure.is_none() {
+        output.extend_from_slice(format!("{REPLAY_DIVERGED_NOTE}\n").as_bytes());
+        return None;
     }
+    *output = recorded_output;
+    Some(finished)
 }
 
 /// Like [`run_test_with_details`], but never reruns the test.
@@ -304,8 +298,8 @@ pub(super) fn run_child(
                 );
                 print_and_store_warning(&mut results, warning, on_output);
             }
-            ReportedResult::Failed { message, .. } => {
-                let text = format!("{FAILED_LINE_PREFIX} -- {message}\n");
+            ReportedResult::Failed { failure, .. } => {
+                let text = format!("{FAILED_LINE_PREFIX} -- {failure}\n");
                 on_output(wrap_message(&text).as_bytes());
             }
         }
@@ -320,6 +314,10 @@ pub(super) fn run_child(
         unchecked_rule: results.unchecked_rule.take(),
         cpu_time: results.cpu_time.unwrap_or(started.elapsed()),
         test: FinishedTest {
+            failure: match &result {
+                ReportedResult::Passed(_) => None,
+                ReportedResult::Failed { failure, .. } => Some(failure.clone()),
+            },
             result: build_test_result(result, results, &request),
             is_simulator_limit,
         },
@@ -393,12 +391,11 @@ fn build_test_result(
             })
         }
         ReportedResult::Failed {
-            message,
-            mistake,
+            failure,
             out_of_threads,
         } => Err(TestFailure::Failed {
-            message,
-            mistake,
+            message: failure.to_string(),
+            mistake: failure.mistake.map(Box::new),
             // An untrusted child writes no report, so any paths from it are forged.
             drawing: results.artifacts.filter(|_| !request.is_untrusted),
             acts: results.actions,

@@ -1,0 +1,260 @@
+//! A test's failure. It stays data, also between processes, until it is displayed.
+
+use crate::analysis::diagnosis::{DIAGNOSIS_PREFIX, Diagnosis};
+use crate::analysis::text::wrap_line;
+use crate::event_history::{EventHistory, ExecutedCode, Mistake};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// The heading that is printed after a diagnosis if indented lines follow. Without it, they would
+/// look like part of the diagnosis.
+pub const DETAILS_HEADING: &str = "Details of the failure:";
+
+/// The start of the failure message of a test that exceeded its time limit.
+pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
+
+/// The start of a line that names a bug that the failure is not about.
+const ALSO_SEEN_PREFIX: &str = "Also seen: ";
+
+/// The text that is printed instead of a diagnosis if a Get returned a wrong result and no checker
+/// found the cause.
+const SUSPECTED_SERVICE_HINT: &str = "  note: the RPCs between the servers show no bug in Raft
+  help: look in kvraft first, and then at the messages that Raft sends on the apply channel";
+
+/// What ended a test.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum FailureKind {
+    /// A check of the test or of the harness failed.
+    #[default]
+    Check,
+    /// A thread panicked outside the test's own files.
+    Panic,
+    /// The test exceeded its time limit.
+    Timeout,
+    /// Threads were deadlocked, or the simulator could not go on.
+    Hang,
+}
+
+/// A diagnosis in its final wording.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Explanation {
+    /// The line that follows "Why: ".
+    pub summary: String,
+    /// The indented lines below it, such as the rule and the help.
+    pub body: String,
+}
+
+impl Explanation {
+    /// Creates an explanation whose summary is the first line of `text`.
+    pub fn new(text: &str) -> Explanation {
+        let (summary, body) = split_first_line(text);
+        Explanation {
+            summary: summary.to_string(),
+            body: body.to_string(),
+        }
+    }
+}
+
+impl From<&Diagnosis> for Explanation {
+    fn from(diagnosis: &Diagnosis) -> Explanation {
+        Explanation {
+            summary: diagnosis.summary.clone(),
+            body: split_first_line(&diagnosis.to_string()).1.to_string(),
+        }
+    }
+}
+
+/// Why a test failed. It displays as the whole message, with its parts in the order of the fields.
+/// A part may have several lines, or be empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Failure {
+    /// What ended the test.
+    pub kind: FailureKind,
+    /// One line that says what went wrong.
+    pub headline: String,
+    /// The cause, if it is known.
+    pub diagnosis: Option<Explanation>,
+    /// Where to look, if there is no diagnosis.
+    pub hint: String,
+    /// Further facts from the test, and the backtrace.
+    pub details: String,
+    /// Bugs that the failure is not about, and the code that ran before it.
+    pub notes: String,
+    /// Facts that are too long for a terminal, such as a full thread dump.
+    pub appendix: String,
+    /// The events that led to the failure, and the command that opens a debugger.
+    pub events: String,
+    /// The kind of bug, if a checker made the diagnosis. It is not displayed.
+    pub mistake: Option<Mistake>,
+}
+
+impl Failure {
+    /// Creates a failure whose headline is the first line of `message`. The rest are its details.
+    pub fn new(kind: FailureKind, message: &str) -> Failure {
+        let (headline, details) = split_first_line(message.trim_end());
+        Failure {
+            kind,
+            headline: headline.to_string(),
+            details: details.to_string(),
+            ..Failure::default()
+        }
+    }
+
+    /// Like [`new`](Self::new), for the message of a test that a course may have written. Such a
+    /// test states a diagnosis by starting the second line with "Why: ".
+    pub fn from_message(message: &str) -> Failure {
+        let mut failure = Failure::new(FailureKind::Check, message);
+        if let Some(text) = failure.details.strip_prefix(DIAGNOSIS_PREFIX) {
+            failure.diagnosis = Some(Explanation::new(text));
+            failure.details.clear();
+        }
+        failure
+    }
+
+    /// Sets the diagnosis.
+    pub fn with_diagnosis(mut self, diagnosis: Option<&Diagnosis>) -> Failure {
+        self.diagnosis = diagnosis.map(Explanation::from);
+        self
+    }
+
+    /// Adds lines after the other details.
+    pub fn add_details(&mut self, lines: &str) {
+        self.details = join_parts(&[&self.details, lines.trim_end()]);
+    }
+
+    /// Adds what the checkers found. A failure that already has a diagnosis keeps it.
+    pub fn add_findings(&mut self, history: &EventHistory) {
+        self.mistake = history.mistake.clone();
+        if self.diagnosis.is_none() {
+            self.diagnosis = history.diagnosis.as_ref().map(Explanation::from);
+        }
+        if self.diagnosis.is_none() && history.suspects_service {
+            self.hint = SUSPECTED_SERVICE_HINT.to_string();
+        }
+        for summary in &history.also_seen {
+            self.notes = join_parts(&[&self.notes, &wrap_line(ALSO_SEEN_PREFIX, summary)]);
+        }
+        match (&history.executed_code, &mut self.diagnosis) {
+            (Some(ExecutedCode::OfDiagnosis(code)), Some(diagnosis)) => {
+                diagnosis.body = join_parts(&[&format_executed_code(code), &diagnosis.body]);
+            }
+            (Some(ExecutedCode::BeforeFailure(code)), _) => {
+                self.notes = join_parts(&[&self.notes, &format_executed_code(code)]);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the headline and the summary of the diagnosis. For a timeout with a diagnosis, the
+    /// headline adds nothing and is left out.
+    pub fn summary(&self) -> String {
+        match (&self.diagnosis, self.kind) {
+            (Some(_), FailureKind::Timeout) => self.why_line(),
+            _ => join_parts(&[&self.headline, &self.why_line()]),
+        }
+    }
+
+    /// Returns every part of the message in order, for a caller that limits their length.
+    pub fn parts_mut(&mut self) -> Vec<&mut String> {
+        let mut parts = vec![&mut self.headline];
+        if let Some(diagnosis) = &mut self.diagnosis {
+            parts.extend([&mut diagnosis.summary, &mut diagnosis.body]);
+        }
+        parts.extend([
+            &mut self.hint,
+            &mut self.details,
+            &mut self.notes,
+            &mut self.appendix,
+            &mut self.events,
+        ]);
+        parts
+    }
+
+    fn why_line(&self) -> String {
+        match &self.diagnosis {
+            Some(diagnosis) => format!("{DIAGNOSIS_PREFIX}{}", diagnosis.summary),
+            None => String::new(),
+        }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let explanation = match &self.diagnosis {
+            Some(diagnosis) => join_parts(&[&self.why_line(), &diagnosis.body]),
+            None => self.hint.clone(),
+        };
+        let mut parts = vec![self.headline.as_str(), &explanation];
+        if !explanation.is_empty() && self.details.starts_with(' ') {
+            parts.push(DETAILS_HEADING);
+        }
+        parts.extend([self.details.as_str(), &self.notes]);
+        if !self.appendix.is_empty() {
+            parts.extend(["Further details:", &self.appendix]);
+        }
+        parts.push(&self.events);
+        f.write_str(&join_parts(&parts))
+    }
+}
+
+fn split_first_line(text: &str) -> (&str, &str) {
+    text.split_once('\n').unwrap_or((text, ""))
+}
+
+/// Puts each part that is not empty on lines of its own.
+fn join_parts(parts: &[&str]) -> String {
+    Vec::from_iter(parts.iter().copied().filter(|part| !part.is_empty())).join("\n")
+}
+
+/// Indents a list of functions, and its continuation lines further.
+fn format_executed_code(code: &str) -> String {
+    wrap_line("    ", code).replacen("  ", "", 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn diagnosis(summary: &str) -> Diagnosis {
+        Diagnosis::new(summary.to_string(), "a rule")
+    }
+
+    #[test]
+    fn layer_to_look_in_comes_before_the_details() {
+        let mut failure = Failure::new(FailureKind::Check, "wrong value\n  a fact");
+        failure.add_findings(&EventHistory {
+            suspects_service: true,
+            ..EventHistory::default()
+        });
+        assert_eq!(
+            failure.to_string(),
+            format!("wrong value\n{SUSPECTED_SERVICE_HINT}\n{DETAILS_HEADING}\n  a fact")
+        );
+    }
+
+    #[test]
+    fn failure_with_a_diagnosis_gets_no_second_one() {
+        let mut failure = Failure::new(FailureKind::Timeout, "too long\n  a stuck call")
+            .with_diagnosis(Some(&diagnosis("lock held")));
+        failure.add_findings(&EventHistory {
+            diagnosis: Some(diagnosis("no timeout")),
+            ..EventHistory::default()
+        });
+        assert_eq!(
+            failure.to_string(),
+            format!("too long\nWhy: lock held\n  rule: a rule\n{DETAILS_HEADING}\n  a stuck call")
+        );
+    }
+
+    #[test]
+    fn summary_keeps_the_diagnosis_and_drops_a_timeout_line() {
+        let mut failure = Failure::from_message("a\nWhy: x\n  y");
+        assert_eq!(failure.summary(), "a\nWhy: x");
+        failure.kind = FailureKind::Timeout;
+        assert_eq!(failure.summary(), "Why: x");
+        assert_eq!(Failure::new(FailureKind::Timeout, "a\n  y").summary(), "a");
+    }
+}
