@@ -79,10 +79,13 @@ fn diagnose_rpc_cycle(graph: &WaitGraph<'_>) -> Option<Diagnosis> {
         .iter()
         .map(|(server, ..)| server.to_string())
         .collect();
-    let summary = format!(
-        "lock held across an RPC. Servers {} seem to be deadlocked.",
-        servers.join(" and ")
-    );
+    let summary = match &servers[..] {
+        [server] => format!("lock held across an RPC. Server {server} seems to wait for itself."),
+        _ => format!(
+            "lock held across an RPC. Servers {} seem to be deadlocked.",
+            servers.join(" and ")
+        ),
+    };
     let mut diagnosis =
         Diagnosis::new(summary, NO_BLOCKING_UNDER_LOCK_RULE).help(RELEASE_LOCK_BEFORE_RPC_HELP);
     for (_, caller, rpc) in calls {
