@@ -6,7 +6,7 @@
 //!
 //! On x86-64, a process has 47-bit addresses, and the kernel puts executables, libraries and its
 //! own stacks far above both ranges. On aarch64, a process may have only 39-bit addresses, as on
-//! Raspberry Pi OS, so the ranges are smaller: they hold 2,048 stacks of the default size and 128
+//! Raspberry Pi OS, so the ranges are smaller: they hold 8,192 stacks of the default size and 128
 //! GiB of heap. Such a kernel loads executables above 0x55_5555_5555. It loads libraries above that
 //! too, or above 0x20_0000_0000 if the stack size is unlimited.
 
@@ -15,9 +15,9 @@ use std::ops::Range;
 
 /// The addresses reserved for the stacks of simulated threads.
 pub(crate) const STACKS_RANGE: Range<usize> = if cfg!(target_arch = "aarch64") {
-    0x4_0000_0000..0x18_0000_0000
+    0x4_0000_0000..0x1e_0000_0000
 } else {
-    0x2000_0000_0000..0x2a00_0000_0000
+    0x2000_0000_0000..0x2d00_0000_0000
 };
 /// The addresses reserved for the heap of simulated threads.
 pub(crate) const ARENA_RANGE: Range<usize> = if cfg!(target_arch = "aarch64") {
@@ -83,6 +83,14 @@ pub(crate) fn map_stack(address: usize, size: usize) -> bool {
     map(address - MAX_PAGE_BYTES..address, libc::PROT_NONE, 0)
         && map(address..counted_start, READ_AND_WRITE, libc::MAP_GROWSDOWN)
         && map_fixed(counted_start, COUNTED_STACK_BYTES)
+}
+
+/// Returns how many stacks a process may map. By default, Linux allows it 65,530 mappings
+/// (`vm.max_map_count`), and some must be left for the heap and for reporting a failure.
+pub(crate) fn max_mapped_stacks() -> usize {
+    const MAX_STACK_MAPPINGS: usize = 60_000;
+    let mappings_per_stack = if has_data_limit() { 3 } else { 1 };
+    MAX_STACK_MAPPINGS / mappings_per_stack
 }
 
 fn has_data_limit() -> bool {

@@ -66,7 +66,7 @@ pub(crate) fn preallocate_up_to(count: usize) {
         .unwrap_or_else(PoisonError::into_inner);
     let mut stacks = StackAllocator::default();
     for _ in 0..count {
-        let Some(stack) = stacks.allocate(0) else {
+        let Ok(stack) = stacks.allocate(0) else {
             return;
         };
         if let Entry::Vacant(entry) = fibers.entry(stack.address)

@@ -1,10 +1,11 @@
 //! Allocates the stacks of simulated threads at reproducible addresses.
 
-use super::address_space::{MAX_PAGE_BYTES, STACKS_RANGE, map_stack};
+use super::address_space::{MAX_PAGE_BYTES, STACKS_RANGE, map_stack, max_mapped_stacks};
 use super::real_libc::{self, StartRoutine};
 use super::tls::TlsSegment;
 use std::collections::BTreeSet;
 use std::ffi::{c_int, c_void};
+use std::ops::Range;
 use std::sync::{Mutex, PoisonError};
 
 /// The default stack size of a thread spawned by std.
@@ -19,11 +20,13 @@ const DEFAULT_STACK_STRIDE_BYTES: usize = if cfg!(target_arch = "aarch64") {
 };
 /// The number of stack size classes. Each class is twice as large as the previous one.
 const STACK_SIZE_CLASS_COUNT: usize = 10;
-/// The amount of address space that is reserved for the stacks of each size class.
-const BYTES_PER_SIZE_CLASS: usize =
-    (STACKS_RANGE.end - STACKS_RANGE.start) / STACK_SIZE_CLASS_COUNT;
-/// The maximum number of stacks of the default size that can exist at once.
-pub(crate) const MAX_DEFAULT_SIZE_STACKS: usize = BYTES_PER_SIZE_CLASS / DEFAULT_STACK_STRIDE_BYTES;
+/// Each size class has one share of the address space, except that the default size has this many.
+const DEFAULT_SIZE_SHARES: usize = 4;
+const BYTES_PER_SHARE: usize =
+    (STACKS_RANGE.end - STACKS_RANGE.start) / (DEFAULT_SIZE_SHARES + STACK_SIZE_CLASS_COUNT - 1);
+
+// A correct solution that starts a thread for each RPC can have thousands of threads.
+const _: () = assert!(DEFAULT_SIZE_SHARES * BYTES_PER_SHARE / DEFAULT_STACK_STRIDE_BYTES >= 8_000);
 
 /// The addresses of all stacks that this process has mapped. They stay mapped when a simulation
 /// ends, and the next simulation reuses them.
@@ -35,6 +38,16 @@ pub(crate) struct Stack {
     /// The lowest address of the mapping.
     pub(crate) address: usize,
     pub(crate) size: usize,
+    size_class: usize,
+}
+
+/// Why a stack could not be allocated.
+#[derive(Clone, Copy)]
+pub(crate) enum StackError {
+    /// The simulator's own room for stacks of this size is used up.
+    NoRoom,
+    /// The system refused to map the stack.
+    NoMemory,
 }
 
 impl Stack {
@@ -77,6 +90,15 @@ fn bytes_reserved_for_libc() -> usize {
     (LIBC_OVERHEAD_BYTES + TlsSegment::max_total_size()).next_multiple_of(MAX_PAGE_BYTES)
 }
 
+/// Returns the addresses that are reserved for the stacks of a size class.
+fn size_class_range(size_class: usize) -> Range<usize> {
+    let end = STACKS_RANGE.start + (DEFAULT_SIZE_SHARES + size_class) * BYTES_PER_SHARE;
+    match size_class {
+        0 => STACKS_RANGE.start..end,
+        _ => end - BYTES_PER_SHARE..end,
+    }
+}
+
 /// Allocates and recycles the stacks of one simulation.
 #[derive(Default)]
 pub(crate) struct StackAllocator {
@@ -94,39 +116,50 @@ struct StackPool {
 }
 
 impl StackAllocator {
-    /// Allocates a stack with at least `requested_size` usable bytes. Returns `None` if there is no
-    /// memory or address space for it.
-    pub(crate) fn allocate(&mut self, requested_size: usize) -> Option<Stack> {
+    /// Allocates a stack with at least `requested_size` usable bytes.
+    pub(crate) fn allocate(&mut self, requested_size: usize) -> Result<Stack, StackError> {
         let size_class = requested_size
             .div_ceil(DEFAULT_STACK_BYTES)
             .max(1)
             .next_power_of_two()
             .trailing_zeros() as usize;
         if size_class >= STACK_SIZE_CLASS_COUNT {
-            return None;
+            return Err(StackError::NoRoom);
         }
         let size = (DEFAULT_STACK_BYTES << size_class) + bytes_reserved_for_libc();
         let stride = DEFAULT_STACK_STRIDE_BYTES << size_class;
         let pool = &mut self.pools[size_class];
         if let Some(address) = pool.free_addresses.pop() {
-            return Some(Stack { address, size });
+            return Ok(Stack {
+                address,
+                size,
+                size_class,
+            });
         }
-        let offset = pool.created_count * stride;
-        let address = STACKS_RANGE.start + size_class * BYTES_PER_SIZE_CLASS + offset;
+        let range = size_class_range(size_class);
+        let address = range.start + pool.created_count * stride;
         let mut mapped = MAPPED_STACKS.lock().unwrap_or_else(PoisonError::into_inner);
         if !mapped.contains(&address) {
-            if offset + stride > BYTES_PER_SIZE_CLASS || !map_stack(address, size) {
-                return None;
+            if address + stride > range.end || mapped.len() >= max_mapped_stacks() {
+                return Err(StackError::NoRoom);
+            }
+            if !map_stack(address, size) {
+                return Err(StackError::NoMemory);
             }
             mapped.insert(address);
         }
         pool.created_count += 1;
-        Some(Stack { address, size })
+        Ok(Stack {
+            address,
+            size,
+            size_class,
+        })
     }
 
     /// Makes the stack of an exited thread available for reuse.
     pub(crate) fn free(&mut self, stack: Stack) {
-        let size_class = (stack.address - STACKS_RANGE.start) / BYTES_PER_SIZE_CLASS;
-        self.pools[size_class].free_addresses.push(stack.address);
+        self.pools[stack.size_class]
+            .free_addresses
+            .push(stack.address);
     }
 }

@@ -377,3 +377,17 @@ fn only_the_newest_html_reports_of_each_test_are_kept() {
     expected.extend([12, 13, 21, 22, 23].map(|seed| format!("panics-seed-{seed}.html")));
     assert_eq!(binary.html_report_names(), expected);
 }
+
+#[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
+fn running_out_of_room_for_stacks_is_the_simulators_own_limit() {
+    // There is room for only a few stacks of this size.
+    let stack_bytes = (256 << 20).to_string();
+    let output = simulate(
+        "starts_threads_without_end",
+        &[("RUST_MIN_STACK", &stack_bytes)],
+    );
+    output.assert_failed_with(&["this is the simulator's own limit"]);
+    // The grader would blame its limit on memory, which costs points.
+    assert!(!output.text.contains("no memory"), "{}", output.text);
+}

@@ -4,7 +4,7 @@ use super::simulation::{Simulation, install_simulation, with_simulation};
 use super::switching::{apply_decision, handle_wakeup};
 use super::{preemption, syscalls};
 use crate::imp::inbox::Wakeup;
-use crate::imp::stacks::{MAX_DEFAULT_SIZE_STACKS, Stack};
+use crate::imp::stacks::{Stack, StackError};
 use crate::imp::thread::{self, Thread, is_simulated};
 use crate::imp::thread_table::ThreadState;
 use crate::imp::{progress, segments, switcher};
@@ -66,24 +66,32 @@ pub(crate) fn begin_spawn(me: &Thread, stack_size: usize) -> (&'static Thread, S
         let entry = sim.threads.get_mut(thread.id);
         entry.name = name;
         entry.stack = Some(stack);
-        Some((thread, stack))
+        Ok((thread, stack))
     });
     match registered {
-        Some(thread_and_stack) => thread_and_stack,
-        None => fail_out_of_stacks(stack_size),
+        Ok(thread_and_stack) => thread_and_stack,
+        Err(error) => fail_out_of_stacks(error, stack_size),
     }
 }
 
-fn fail_out_of_stacks(stack_size: usize) -> ! {
+fn fail_out_of_stacks(error: StackError, stack_size: usize) -> ! {
     let (live_count, hooks) =
         with_simulation(|sim| (sim.live_program_threads().count(), sim.hooks));
-    (hooks.fail)(&format!(
-        "simulation: there is no memory for the stack of another thread, of {} KiB\n\
-         {live_count} threads are still alive. A simulation has room for {MAX_DEFAULT_SIZE_STACKS} \
-         stacks of the default size,\n\
-         but `ulimit -v` or vm.max_map_count may allow fewer.",
-        stack_size >> 10,
-    ))
+    let kib = stack_size >> 10;
+    let message = match error {
+        StackError::NoRoom => format!(
+            "the simulator has no room for another thread with a stack of {kib} KiB\n  \
+             note: {live_count} threads are still alive\n  \
+             note: this is the simulator's own limit, and no rule of the lab\n  \
+             help: run the test in real time, or keep fewer threads alive at once"
+        ),
+        StackError::NoMemory => format!(
+            "simulation: there is no memory for the stack of another thread, of {kib} KiB\n  \
+             note: {live_count} threads are still alive\n  \
+             help: look for threads that never end, and check `ulimit -v` and `ulimit -d`"
+        ),
+    };
+    (hooks.fail)(&message)
 }
 
 /// Records that `thread` was spawned, and possibly preempts its parent, `me`.
