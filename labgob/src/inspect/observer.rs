@@ -1,5 +1,6 @@
 //! A process-wide hook that is notified of each value that is encoded or decoded. The test harness
-//! uses it to see which commands and snapshots a key/value server takes from its apply channel.
+//! uses it to see which commands and snapshots a key/value server takes from its apply channel, and
+//! to let the simulator switch threads.
 
 use std::panic::Location;
 use std::sync::OnceLock;

@@ -8,7 +8,7 @@
 
 use super::arena::round_up_if_large;
 use super::scheduler::preemption;
-use super::{arena, thread};
+use super::{allocations, arena, thread};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::ptr::copy_nonoverlapping;
 
@@ -26,10 +26,10 @@ unsafe impl GlobalAlloc for SimAllocator {
             // SAFETY: the caller guarantees that the layout is valid.
             return unsafe { System.alloc(round_up_if_large(layout)) };
         }
-        if preemption::try_count_allocation(layout.size()) {
-            return arena::allocate(layout);
+        if allocations::count(layout.size()) {
+            return allocate_slow(layout);
         }
-        allocate_slow(layout)
+        arena::allocate(layout)
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
@@ -91,7 +91,7 @@ unsafe impl GlobalAlloc for SimAllocator {
 #[cold]
 #[inline(never)]
 fn allocate_slow(layout: Layout) -> *mut u8 {
-    preemption::count_allocation_slow(layout.size());
+    preemption::charge_for_allocations();
     arena::allocate(layout)
 }
 

@@ -1,6 +1,7 @@
 //! The virtual clock, and the virtual time that each kind of operation costs.
 //!
-//! Operations must cost time, because otherwise a loop that polls the clock would never end.
+//! A single allocation or clock read is free, so that a log line does not change the run. A long
+//! series of them must cost time, because otherwise a loop that polls the clock would never end.
 
 pub(crate) const NANOS_PER_SECOND: u64 = 1_000_000_000;
 
@@ -13,17 +14,17 @@ const WALL_START_NS: u64 = 1_800_000_000 * NANOS_PER_SECOND;
 /// The virtual time that one scheduling step takes. In each step, the scheduler chooses the next
 /// thread.
 pub(crate) const STEP_COST_NS: u64 = 5_000;
-pub(crate) const CLOCK_READ_COST_NS: u64 = 50;
+/// A thread is preempted once its allocations within one step cost this much.
+pub(crate) const TIME_SLICE_NS: u64 = 200_000;
 pub(crate) const YIELD_COST_NS: u64 = 500;
 pub(crate) const ALLOCATION_COST_NS: u64 = 100;
 /// The simulated speed of filling newly allocated memory, in bytes per nanosecond. A large
-/// allocation advances the virtual clock by its size divided by this speed.
+/// allocation costs its size divided by this speed.
 ///
 /// Without this cost, a service that encodes its whole log each time it persists would complete
 /// more operations than it does in real time, and its log would grow even longer.
 pub(crate) const BYTES_FILLED_PER_NS: u64 = 2;
-/// The virtual time that is charged each time a thread is preempted at an atomic operation. It
-/// stands for all the atomic operations since the previous such preemption.
+/// The cost of a batch of atomic operations, which is charged when a thread is preempted at one.
 pub(crate) const ATOMIC_BATCH_COST_NS: u64 = 1_000;
 
 /// The virtual monotonic clock. All times are in nanoseconds.

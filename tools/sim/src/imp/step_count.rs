@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 
 /// A wait that another thread ended.
 pub(super) const WAKEUP_WEIGHT: u64 = 200;
-/// The allocations between two preemptions.
-pub(super) const ALLOCATIONS_WEIGHT: u64 = 400;
-/// Each 4 KiB of a large allocation.
-pub(super) const PAGE_WEIGHT: u64 = 10;
+/// An allocation, not counting its size.
+pub(super) const ALLOCATION_WEIGHT: u64 = 4;
+/// A large allocation weighs more, in proportion to its size.
+pub(super) const ALLOCATED_BYTES_PER_WEIGHT: u64 = 512;
 /// A step of a thread that polls, such as a wait that timed out. Such a thread is wasteful but may
 /// be correct, so it may go on for about ten virtual seconds.
 pub(super) const POLL_WEIGHT: u64 = 10;

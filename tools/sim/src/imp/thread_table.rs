@@ -66,8 +66,8 @@ pub(crate) struct ThreadEntry {
     timed_out_before_pause: Option<bool>,
     /// The number of yields since the thread last blocked.
     pub(crate) yields: u32,
-    /// The number of preemptions at atomic operations since the thread last blocked.
-    pub(crate) atomic_preemptions: u32,
+    /// The batches of atomic operations since the thread last blocked or was seen spinning.
+    pub(crate) atomic_batches: u64,
     /// The ID of the thread that waits for this one to exit. POSIX allows only one.
     joiner: Option<usize>,
     /// Whether deadlock detection ignores the thread (see `crate::mark_daemon`).
@@ -160,7 +160,7 @@ impl ThreadTable {
             pending_pause_end: None,
             timed_out_before_pause: None,
             yields: 0,
-            atomic_preemptions: 0,
+            atomic_batches: 0,
             joiner: None,
             is_daemon: false,
             kernel_thread: None,
@@ -328,7 +328,7 @@ impl ThreadTable {
         entry.deadline = deadline;
         entry.timed_out = false;
         entry.yields = 0;
-        entry.atomic_preemptions = 0;
+        entry.atomic_batches = 0;
         entry.wait_number += 1;
         if let ThreadState::WaitingOnFutex(address) = state {
             self.futex_queues.add(address, id);

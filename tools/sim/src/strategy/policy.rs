@@ -47,7 +47,7 @@ pub(crate) trait SchedulingPolicy: Send {
 /// or a slot in a channel.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PreemptionPoint {
-    /// Identifies the point. IDs are stable until the program is rebuilt.
+    /// Identifies the point. IDs are valid for one run.
     pub(crate) id: usize,
     /// Whether the thread is reacquiring a resource that it recently released. This is a likely
     /// spot for a race, because the state that it read the first time may be stale by now. One

@@ -13,6 +13,7 @@ const SIMULATED_LINEARIZABILITY_TIMEOUT: Duration = Duration::from_secs(100_000)
 /// The operations of all clients, each with its result and the times of its call and return.
 pub struct History {
     started: Instant,
+    last_timestamp: Mutex<i64>,
     log: Mutex<OperationLog>,
 }
 
@@ -42,6 +43,7 @@ impl History {
     pub fn new() -> History {
         History {
             started: Instant::now(),
+            last_timestamp: Mutex::new(0),
             log: Mutex::default(),
         }
     }
@@ -50,13 +52,13 @@ impl History {
     ///
     /// `run` returns the value that a get read, and the operation's ID in the test's recording.
     pub fn record(&self, input: KvInput, run: impl FnOnce(&KvInput) -> (String, u64)) {
-        let call = self.elapsed_nanos();
+        let call = self.take_timestamp();
         let (value, recording_id) = run(&input);
         let operation = KvOperation {
             input,
             call,
             output: KvOutput { value },
-            ret: self.elapsed_nanos(),
+            ret: self.take_timestamp(),
         };
         let mut log = self.log.lock();
         log.completed.push(operation);
@@ -74,7 +76,7 @@ impl History {
         if input.op != KvOp::Get {
             let operation = KvOperation {
                 input: input.clone(),
-                call: self.elapsed_nanos(),
+                call: self.take_timestamp(),
                 output: KvOutput {
                     value: String::new(),
                 },
@@ -91,6 +93,17 @@ impl History {
     /// The nanoseconds since the history was created. Operations are timestamped with this clock.
     pub fn elapsed_nanos(&self) -> i64 {
         self.started.elapsed().as_nanos() as i64
+    }
+
+    /// Returns the current time, raised if necessary to exceed all earlier timestamps.
+    ///
+    /// The virtual clock stands still between a client's operations, and the checker would treat
+    /// operations that share a timestamp as concurrent.
+    fn take_timestamp(&self) -> i64 {
+        let now = self.elapsed_nanos();
+        let mut last = self.last_timestamp.lock();
+        *last = now.max(*last + 1);
+        *last
     }
 
     /// Checks whether the history is linearizable. Returns the result and the number of operations.

@@ -1,12 +1,14 @@
 //! Tests of the scheduler that run whole simulations.
 
-use super::preemption::at_atomic_operation;
+use super::preemption::{allow_preemption, at_atomic_operation};
 use crate::options::{Hooks, Options, Switcher};
 use crate::strategy::Strategy;
+use std::collections::HashSet;
+use std::hint::black_box;
 use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 /// Runs `f` in a new process, because simulations cannot run side by side. That process runs the
 /// current test again, and skips each call that has another `case`.
@@ -167,4 +169,68 @@ fn busy_waiting_threads_do_not_starve_a_worker() {
             });
         }
     }
+}
+
+/// Simulates threads that call `look` in each round. Returns the thread, the time and a random
+/// number for each round, in the order in which they ran.
+fn record_rounds(seed: u64, look: fn()) -> Vec<(usize, Option<Duration>, [u8; 8])> {
+    let (sender, rounds) = std::sync::mpsc::channel();
+    simulate_with_priorities(seed, move || {
+        let work = |thread| {
+            for _ in 0..100 {
+                look();
+                allow_preemption();
+                let mut random = [0; 8];
+                super::syscalls::fill_random(&mut random);
+                crate::unsimulated(|| sender.send((thread, crate::elapsed(), random)).unwrap());
+                std::thread::sleep(Duration::from_micros(10));
+            }
+        };
+        std::thread::scope(|scope| {
+            for thread in [0, 1, 2].map(|thread| scope.spawn(move || work(thread))) {
+                thread.join().unwrap();
+            }
+        });
+    });
+    rounds.try_iter().collect()
+}
+
+#[test]
+fn looking_at_a_run_does_not_change_it() {
+    let ways_to_look: [fn(); 5] = [
+        || _ = black_box(Vec::from_iter((0..100).map(|i| format!("entry {i}")))),
+        || _ = black_box(vec![1_u8; 50_000]),
+        || _ = black_box(HashSet::from([1, 2])),
+        || _ = Instant::now(),
+        || _ = SystemTime::now(),
+    ];
+    run_in_new_process("all", || {
+        let expected = record_rounds(1, || ());
+        assert_ne!(record_rounds(2, || ()), expected);
+        for (way, look) in ways_to_look.into_iter().enumerate() {
+            assert!(record_rounds(1, look) == expected, "way {way}");
+        }
+    });
+}
+
+#[test]
+fn the_wall_clock_never_repeats() {
+    run_in_new_process("seed 1", || {
+        simulate_with_priorities(1, || {
+            let times = Vec::from_iter((0..100).map(|_| SystemTime::now()));
+            assert!(times.is_sorted_by(|a, b| a < b));
+        });
+    });
+}
+
+#[test]
+fn a_loop_that_only_allocates_lets_time_pass_and_other_threads_run() {
+    run_in_new_process("seed 1", || {
+        simulate_with_priorities(1, || {
+            let sleeper = std::thread::spawn(|| std::thread::sleep(Duration::from_millis(5)));
+            while !sleeper.is_finished() {
+                black_box(Box::new(1));
+            }
+        });
+    });
 }

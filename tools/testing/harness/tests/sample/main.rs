@@ -813,12 +813,13 @@ fn fails_now_and_then() {
 
 /// Shares a lock with the state poller, which may be preempted while it holds the lock.
 fn shares_a_lock() {
-    static SHARED_LOCK: Mutex<()> = Mutex::new(());
-    // Allocations are preemption points, and ten of them take a microsecond of virtual time.
+    // A static's address is random, and parking_lot's fairness depends on the lock's address.
+    let shared_lock: &Mutex<()> = Box::leak(Box::default());
+    // A long series of allocations takes virtual time, and is preempted.
     let work = |n| (0..n).for_each(|i| drop(std::hint::black_box(Box::new(i))));
     record::set_server_count(1);
     harness::set_state_probe(move |_| {
-        let _held = SHARED_LOCK.lock();
+        let _held = shared_lock.lock();
         work(20_000);
         None
     });
@@ -827,7 +828,7 @@ fn shares_a_lock() {
             for _ in 0..2000 {
                 work(1000);
                 sim::note_progress();
-                drop(SHARED_LOCK.lock());
+                drop(shared_lock.lock());
             }
         })
     });
