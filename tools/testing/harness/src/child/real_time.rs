@@ -1,5 +1,6 @@
 //! Runs a test in real time on its own thread, while the main thread acts as the watchdog.
 
+use super::stuck_warning::StuckCallMonitor;
 use super::thread_leaks::BaselineThreads;
 use super::{current_thread, logger, service_observer, state_poller, thread_peak, watchdog};
 use crate::protocol::RunRequest;
@@ -48,11 +49,13 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     } else {
         watchdog::POLL_INTERVAL
     };
+    let mut stuck_calls = StuckCallMonitor::default();
     while done.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
         if counts_threads {
             thread_peak::sample_kernel_threads();
         }
         watchdog::poll_watchdog(limit);
+        stuck_calls.poll();
     }
     watchdog::poll_watchdog(limit);
     if test_thread.join().is_err() {

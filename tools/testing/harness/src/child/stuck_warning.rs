@@ -4,22 +4,49 @@
 use super::{hang, output};
 use crate::terminal::wrap_message;
 use report::Explanation;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// How long a call must be stuck before the user is warned. Even an RPC to a disconnected server
 /// returns sooner.
 const STUCK_WARNING_DELAY: Duration = Duration::from_secs(10);
 
-/// Prints the warning if a call is stuck, unless it has been printed already.
-pub(super) fn warn_once_if_stuck() {
-    static HAS_WARNED: AtomicBool = AtomicBool::new(false);
-    let Some(call) = find_stuck_call() else {
-        return;
-    };
-    if HAS_WARNED.swap(true, Ordering::Relaxed) {
-        return;
+/// If two polls are further apart than this, the whole process was held up, for example because the
+/// machine was overloaded or asleep.
+const MAX_POLL_GAP: Duration = Duration::from_secs(2);
+
+/// Watches for a stuck call during a test in real time.
+#[derive(Default)]
+pub(super) struct StuckCallMonitor {
+    last_poll: Duration,
+    /// When the process last resumed after being held up.
+    running_since: Duration,
+    has_warned: bool,
+}
+
+impl StuckCallMonitor {
+    /// Prints the warning if a call is stuck, unless it has been printed already.
+    pub(super) fn poll(&mut self) {
+        if !self.has_warned
+            && let Some(call) = self.advance_to(record::elapsed()).and_then(find_stuck_call)
+        {
+            self.has_warned = true;
+            print_warning(&call);
+        }
     }
+
+    /// Records a poll, and returns the time by which a call must have begun to count as stuck.
+    /// Returns `None` if the process has not been running for long enough to tell.
+    fn advance_to(&mut self, now: Duration) -> Option<Duration> {
+        if now > self.last_poll + MAX_POLL_GAP {
+            self.running_since = now;
+        }
+        self.last_poll = now;
+        now.checked_sub(STUCK_WARNING_DELAY)
+            .filter(|cutoff| *cutoff >= self.running_since)
+    }
+}
+
+fn print_warning(call: &str) {
     let mut text = format!(
         "\nwarning: {call} has been stuck for {} s. The test goes on.\n{}",
         STUCK_WARNING_DELAY.as_secs(),
@@ -32,9 +59,8 @@ pub(super) fn warn_once_if_stuck() {
     output::write_stderr(&wrap_message(&text));
 }
 
-/// Names a call that has been stuck for [`STUCK_WARNING_DELAY`], if there is one.
-fn find_stuck_call() -> Option<String> {
-    let cutoff = record::elapsed().checked_sub(STUCK_WARNING_DELAY)?;
+/// Names a call that has been pending since `cutoff`, if there is one.
+fn find_stuck_call(cutoff: Duration) -> Option<String> {
     if let Some((server, since)) = record::unresponsive_server()
         && since <= cutoff
     {
@@ -55,4 +81,18 @@ fn find_stuck_call() -> Option<String> {
             .find(|call| call.what.key().is_some() && call.at <= cutoff)?;
         is_idle.then(|| format!("the clerk's {}", call.what))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn time_in_which_the_process_did_not_run_does_not_count() {
+        let mut monitor = StuckCallMonitor::default();
+        let mut poll_seconds = (1..5).chain(17..40);
+        let first =
+            poll_seconds.find(|now| monitor.advance_to(Duration::from_secs(*now)).is_some());
+        assert_eq!(first, Some(27));
+    }
 }
