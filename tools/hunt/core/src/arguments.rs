@@ -52,6 +52,10 @@ pub(crate) struct Arguments {
     pub(crate) no_diagnoses: bool,
     /// The exit code if the only failure is that the solution is too slow. It is 1 by default.
     pub(crate) slow_exit_code: u8,
+    /// Start with the last failure, and remember a new one.
+    pub(crate) remember: bool,
+    /// Only print the part with the newest remembered failure, such as "LAB=3A", if there is one.
+    pub(crate) last_failed_part: bool,
     /// Act as a fork server for the process that started this one.
     pub(crate) fork_server: bool,
 }
@@ -104,6 +108,8 @@ impl Arguments {
             "shares" => self.shares = Some(parser.value()?.parse()?),
             "no-diagnoses" => self.no_diagnoses = true,
             "slow-exit-code" => self.slow_exit_code = parser.value()?.parse()?,
+            "remember" => self.remember = true,
+            "last-failed-part" => self.last_failed_part = true,
             FORK_SERVER_OPTION => self.fork_server = true,
             // Accepted for compatibility. The RPCs of every run are checked anyway.
             "judge-all" => {}

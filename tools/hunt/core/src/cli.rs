@@ -3,6 +3,7 @@
 use crate::arguments::{Arguments, HELP_TEXT};
 use crate::batch::default_worker_count;
 use crate::commands::{replay_trial, run_hunt};
+use crate::last_failure::{LastFailure, last_failed_part};
 use crate::runner::{HuntTarget, RunnerConfig, TrialRunner};
 use crate::scenario::Scenario;
 use crate::search::Search;
@@ -30,6 +31,10 @@ pub fn main(target: &'static HuntTarget) -> ExitCode {
     };
     if arguments.help {
         print!("{HELP_TEXT}");
+        return ExitCode::SUCCESS;
+    }
+    if arguments.last_failed_part {
+        println!("{}", last_failed_part().unwrap_or_default());
         return ExitCode::SUCCESS;
     }
     if !harness::CAN_SIMULATE {
@@ -69,9 +74,12 @@ fn run_selected_mode(runner: &TrialRunner, arguments: Arguments) -> ExitCode {
         run_survey(runner, first_seed..first_seed + count, &scenario_for_seed);
         return ExitCode::SUCCESS;
     }
+    let last_failure = arguments
+        .remember
+        .then(|| LastFailure::open(runner.lab_argument()));
     if let Some(seed) = arguments.seed {
         let scenario = scenario_for_seed(seed);
-        return replay_trial(runner, &Trial { seed, scenario });
+        return replay_trial(runner, &Trial { seed, scenario }, last_failure.as_ref());
     }
 
     let search = Search {
@@ -82,5 +90,11 @@ fn run_selected_mode(runner: &TrialRunner, arguments: Arguments) -> ExitCode {
         snapshots: arguments.snapshots,
         scenario: arguments.scenario,
     };
-    run_hunt(runner, &search, arguments.runs, arguments.slow_exit_code)
+    run_hunt(
+        runner,
+        &search,
+        arguments.runs,
+        arguments.slow_exit_code,
+        last_failure.as_ref(),
+    )
 }

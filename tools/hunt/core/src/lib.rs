@@ -10,6 +10,7 @@
 //! | `fault`, `scenario*` | describe, generate, print and parse the configuration of a trial |
 //! | `trial` | the input and the outcome of a trial |
 //! | `search`, `shrink`, `scripts`, `batch`, `signature` | find a failing trial and shrink it |
+//! | `last_failure` | remembers a failing trial, and tries it again |
 //! | `cli`, `commands`, `survey` | the command line and its output |
 //! | `runner`, `fork_server` | start each trial in a process of its own |
 //! | `trial_run`, `checked_cluster`, `nemesis` | the servers, faults and checks of a trial |
@@ -36,6 +37,7 @@ mod coverage;
 mod fault;
 mod fork_server;
 mod holds;
+mod last_failure;
 mod leader_monitor;
 mod nemesis;
 mod random;

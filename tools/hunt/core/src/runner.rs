@@ -70,6 +70,11 @@ impl TrialRunner {
         self.coverage.lock().describe()
     }
 
+    /// Checks for leaked threads again, because the warnings so far were not shown.
+    pub(crate) fn reset_leak_check(&self) {
+        self.has_warned.store(false, Ordering::Relaxed);
+    }
+
     /// Runs a trial on a fork server, or in a new process if the fork server fails.
     pub(crate) fn run_trial(&self, trial: &Trial) -> TrialOutcome {
         self.run_on_fork_server(trial)
@@ -133,12 +138,16 @@ impl TrialRunner {
 
     /// Returns the harness's settings for a trial of this runner's target.
     pub(crate) fn simulated_run(&self, trial: &Trial) -> SimulatedRun {
+        trial.to_simulated_run(self.lab_argument())
+    }
+
+    /// Returns the argument of `make hunt` that selects this runner's part, such as "LAB=3B".
+    pub(crate) fn lab_argument(&self) -> &'static str {
         let target = self.config.target;
-        let lab_argument = match target.lab_with_snapshots {
+        match target.lab_with_snapshots {
             Some(argument) if self.config.snapshots => argument,
             _ => target.lab,
-        };
-        trial.to_simulated_run(lab_argument)
+        }
     }
 
     fn new_process(&self) -> Launcher {

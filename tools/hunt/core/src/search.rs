@@ -3,7 +3,7 @@
 
 use crate::batch::{Clock, FailedTrial, TrialBatch};
 use crate::scenario::Scenario;
-use crate::shrink::{Failure, SEEDS_PER_SCRIPT, Shrinker};
+use crate::shrink::{Failure, Shrinker};
 use crate::signature::FailureSignature;
 use crate::trial::{Trial, TrialOutcome};
 use crate::trial_run::SPEED_FAILURE_PREFIX;
@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 /// Limits the real time that shrinking may take on a busy machine, as a multiple of
 /// [`Search::shrinking`].
-pub(crate) const MAX_SHRINKING_SLOWDOWN: u32 = 10;
+const MAX_SHRINKING_SLOWDOWN: u32 = 10;
 
 /// The settings of a search for a failing trial.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ pub struct Search {
     pub time: Duration,
     /// How long to spend shrinking a failure, in addition to `time`. This is converted to an amount
     /// of simulated work, so shrinking can take longer on a busy machine.
-    /// [`Search::run_for_grading`] also enforces it as a limit on real time.
+    /// `make hunt` and [`Search::run_for_grading`] also enforce it in real time.
     pub shrinking: Duration,
     /// The number of trials to run in parallel.
     pub workers: usize,
@@ -59,6 +59,11 @@ pub struct SearchResult {
     pub failure: Option<Failure>,
 }
 
+/// Returns whether a trial with this failure message broke no rule other than `Speed`.
+pub(crate) fn is_only_slow(message: &str) -> bool {
+    message.starts_with(SPEED_FAILURE_PREFIX)
+}
+
 impl Search {
     /// Runs trials until one fails or the time runs out, and then shrinks any failure.
     ///
@@ -77,21 +82,24 @@ impl Search {
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
     ) -> SearchResult {
         let clock = &Instant::now;
-        let result = self.find_failure(
+        let mut result = self.find_failure(
             u64::MAX,
             Scenario::generate_for_grading,
             run_trial,
             &|_| (),
             clock,
         );
-        self.shrink_failure(
-            result,
-            run_trial,
-            &|_| (),
-            &|_| Vec::new(),
-            clock,
-            self.shrinking,
-        )
+        if let Some(failure) = &mut result.failure {
+            self.shrink_failure(
+                failure,
+                run_trial,
+                &|_| (),
+                &|_| Vec::new(),
+                clock,
+                self.shrinking,
+            );
+        }
+        result
     }
 
     /// Like [`Search::run`], but shrinking has a second stage if there is time left for it.
@@ -105,16 +113,20 @@ impl Search {
         to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
         clock: Clock<'_>,
     ) -> SearchResult {
-        let result = self.find_failure(u64::MAX, Scenario::generate, run_trial, on_progress, clock);
+        let mut result =
+            self.find_failure(u64::MAX, Scenario::generate, run_trial, on_progress, clock);
         let time_limit = self.shrinking * MAX_SHRINKING_SLOWDOWN;
-        self.shrink_failure(
-            result,
-            run_trial,
-            on_progress,
-            to_scripts,
-            clock,
-            time_limit,
-        )
+        if let Some(failure) = &mut result.failure {
+            self.shrink_failure(
+                failure,
+                run_trial,
+                on_progress,
+                to_scripts,
+                clock,
+                time_limit,
+            );
+        }
+        result
     }
 
     /// Like [`Search::find_failure`], but a trial that is merely too slow does not end the search.
@@ -130,14 +142,9 @@ impl Search {
         let slow_trial = OnceLock::new();
         let run_despite_slowness = |trial: &Trial| {
             let mut outcome = run_trial(trial);
-            let is_slow = |message: &mut String| message.starts_with(SPEED_FAILURE_PREFIX);
-            if let Some(message) = outcome.failure.take_if(is_slow) {
+            if let Some(message) = outcome.failure.take_if(|message| is_only_slow(message)) {
                 slow_trial.get_or_init(|| {
-                    let failure = Failure {
-                        first: trial.clone(),
-                        smallest: trial.clone(),
-                        message,
-                    };
+                    let failure = Failure::new(trial.clone(), message);
                     on_slow(&failure);
                     failure
                 });
@@ -160,19 +167,16 @@ impl Search {
         result
     }
 
-    /// Shrinks the failure in `result`, if there is one, and gives up after `time_limit`.
+    /// Shrinks `failure`, and gives up after `time_limit`.
     pub(crate) fn shrink_failure(
         &self,
-        mut result: SearchResult,
+        failure: &mut Failure,
         run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
         to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
         clock: Clock<'_>,
         time_limit: Duration,
-    ) -> SearchResult {
-        let Some(failure) = &mut result.failure else {
-            return result;
-        };
+    ) {
         let mut shrinker = Shrinker {
             workers: self.workers,
             // The first stage must leave time for the second.
@@ -191,14 +195,16 @@ impl Search {
         shrinker.add_budget(self.shrinking / 2);
         shrinker.shorten_fault_phase(failure);
         shrinker.shrink(failure);
+        let mut is_unfinished = !shrinker.has_time_left();
         shrinker.deadline += time_limit / 2;
         shrinker.add_budget(self.shrinking / 2);
         if shrinker.has_time_left() {
             let scripts = to_scripts(&failure.smallest);
-            shrinker.try_candidates(failure, &scripts, SEEDS_PER_SCRIPT);
+            is_unfinished |= shrinker.try_scripts(failure, &scripts);
         }
-        shrinker.shrink(failure);
-        result
+        if is_unfinished {
+            shrinker.shrink(failure);
+        }
     }
 
     /// Runs trials with consecutive seeds until one fails, or the runs or the time are used up.
@@ -249,11 +255,7 @@ impl Search {
             warning: (!warnings.is_empty()).then(|| warnings.join("\nwarning: ")),
             failure: result
                 .failure
-                .map(|FailedTrial { trial, message, .. }| Failure {
-                    first: trial.clone(),
-                    smallest: trial,
-                    message,
-                }),
+                .map(|FailedTrial { trial, message, .. }| Failure::new(trial, message)),
         }
     }
 }
@@ -317,6 +319,25 @@ mod tests {
     }
 
     #[test]
+    fn shrinking_stops_when_it_no_longer_pays() {
+        // Every step is needed, so trying all seeds of all candidates would take 3,000 trials.
+        let steps = Vec::from_iter((10..40).map(|time| format!("0.{time} crash 1")));
+        let scenario: Scenario = format!("500 ms: {}", steps.join("; ")).parse().unwrap();
+        let trial_count = Mutex::new(0);
+        let run_trial = |trial: &Trial| {
+            *trial_count.lock() += 1;
+            outcome((trial.scenario == scenario).then(|| "Election Safety".to_string()))
+        };
+        let search = Search {
+            scenario: Some(scenario.clone()),
+            ..search_for(Duration::from_secs(60))
+        };
+        assert!(search.run(&run_trial, &|_| ()).failure.is_some());
+        let trial_count = trial_count.into_inner();
+        assert!(trial_count < 400, "{trial_count}");
+    }
+
+    #[test]
     fn a_graders_search_and_shrinking_use_only_odd_cluster_sizes() {
         let sizes = Mutex::new(std::collections::BTreeSet::new());
         let run_trial = |trial: &Trial| {
@@ -333,7 +354,7 @@ mod tests {
     fn both_shrinking_stages_share_one_time_limit() {
         // The clock advances by one second per trial, and only the very first trial fails. The
         // scenario has one shrink candidate, which the first stage tries for half of the time. The
-        // second stage would like to run 1000.
+        // second stage would like to run 300.
         let trial_count = Mutex::new(0);
         let epoch = Instant::now();
         let clock = || epoch + Duration::from_secs(*trial_count.lock());

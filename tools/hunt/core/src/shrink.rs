@@ -15,9 +15,8 @@ use std::time::{Duration, Instant};
 /// order in which threads run, so even a scenario that can fail does so with only some seeds.
 const SEEDS_PER_CANDIDATE: u64 = 60;
 
-/// The number of seeds to try when faults are first replaced by scripted steps. More are needed
-/// because steps happen at fixed times, whatever state the servers are in.
-pub(crate) const SEEDS_PER_SCRIPT: u64 = 1000;
+/// Shrinking no longer pays once this many trials have not made the scenario a tenth smaller.
+const MAX_TRIALS_WITHOUT_GAIN: u64 = 5 * SEEDS_PER_CANDIDATE;
 
 /// Shrinking never makes the fault phase shorter than this.
 const MIN_SHRUNK_DURATION_MS: u64 = 500;
@@ -38,6 +37,17 @@ pub struct Failure {
     pub smallest: Trial,
     /// The failure message of `smallest`.
     pub message: String,
+}
+
+impl Failure {
+    /// Creates a failure that has not been shrunk.
+    pub(crate) fn new(trial: Trial, message: String) -> Failure {
+        Failure {
+            first: trial.clone(),
+            smallest: trial,
+            message,
+        }
+    }
 }
 
 /// Looks for simpler versions of a failure.
@@ -90,31 +100,56 @@ impl Shrinker<'_> {
         }
     }
 
-    /// Replaces `failure.smallest` with simpler and simpler trials, until none of its candidates
-    /// reproduces the failure.
+    /// Replaces `failure.smallest` with simpler and simpler trials.
+    pub(crate) fn shrink(&mut self, failure: &mut Failure) {
+        // Many simplifications fail with the same seed, so they cost only one trial each.
+        self.shrink_with_seeds(failure, 1);
+        self.shrink_with_seeds(failure, SEEDS_PER_CANDIDATE);
+    }
+
+    /// Tries each candidate with `seed_count` seeds, until none reproduces the failure or shrinking
+    /// no longer pays.
     ///
     /// After a success, the search continues at the same position among the new candidates, because
     /// the earlier ones have just been tried.
-    pub(crate) fn shrink(&mut self, failure: &mut Failure) {
+    fn shrink_with_seeds(&mut self, failure: &mut Failure, seed_count: u64) {
+        let mut size_at_last_gain = failure.smallest.scenario.size();
+        let mut trials_without_gain = 0;
         let mut position = 0;
         let mut consecutive_misses = 0;
         let mut candidates = failure.smallest.scenario.shrink_candidates();
-        while consecutive_misses < candidates.len() && self.has_time_left() {
+        while consecutive_misses < candidates.len()
+            && trials_without_gain < MAX_TRIALS_WITHOUT_GAIN
+            && self.has_time_left()
+        {
             position %= candidates.len();
             let candidate = from_ref(&candidates[position]);
-            if self.try_candidates(failure, candidate, SEEDS_PER_CANDIDATE) {
+            if self.try_candidates(failure, candidate, seed_count) {
                 candidates = failure.smallest.scenario.shrink_candidates();
                 consecutive_misses = 0;
             } else {
                 position += 1;
                 consecutive_misses += 1;
+                trials_without_gain += seed_count;
+            }
+            let size = failure.smallest.scenario.size();
+            if size <= size_at_last_gain - size_at_last_gain / 10 {
+                size_at_last_gain = size;
+                trials_without_gain = 0;
             }
         }
     }
 
+    /// Tries to replace the random faults with one of `scripts`, and returns whether that worked.
+    /// This needs many seeds, because steps happen at fixed times, whatever the servers are doing.
+    pub(crate) fn try_scripts(&mut self, failure: &mut Failure, scripts: &[Scenario]) -> bool {
+        let seed_count = MAX_TRIALS_WITHOUT_GAIN / scripts.len().max(1) as u64;
+        self.try_candidates(failure, scripts, seed_count)
+    }
+
     /// If one of `candidates` reproduces the failure with one of `seed_count` seeds, stores its
     /// trial in `failure` and returns true. Each seed is tried on all candidates before the next.
-    pub(crate) fn try_candidates(
+    fn try_candidates(
         &mut self,
         failure: &mut Failure,
         candidates: &[Scenario],
@@ -165,6 +200,12 @@ impl Scenario {
     /// Estimates the work of a trial, as the simulated milliseconds of all servers together.
     fn work(&self) -> u64 {
         (self.millis + TRIAL_OVERHEAD_MS) * self.servers.max(1) as u64
+    }
+
+    /// Estimates how much there is to read in a trial. Only ratios of sizes have a meaning.
+    fn size(&self) -> u64 {
+        let causes = self.clients + self.faults.len() + self.steps.as_slice().len();
+        self.millis * (self.servers * (1 + causes)) as u64
     }
 
     /// Returns this scenario with a shorter fault phase, and without the steps that follow it.

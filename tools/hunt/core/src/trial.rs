@@ -6,7 +6,7 @@ use harness::{SimulatedRun, TestFailure, TestPass};
 use serde::{Deserialize, Serialize};
 
 /// One simulated run of the hunt. The seed and the scenario determine it completely.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Trial {
     /// The simulator's seed.
     pub seed: u64,
