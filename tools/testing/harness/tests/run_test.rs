@@ -134,6 +134,7 @@ fn result_has_the_passed_line_or_the_failure_message() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_os = "linux")), ignore = "needs Linux")]
 fn leak_policy_decides_the_result_of_a_leaking_test() {
     for (left_threads, expected) in [
         (LeakPolicy::Fail, "\nErr: 1 thread is left"),
@@ -279,6 +280,7 @@ fn child_that_does_not_exit_after_reporting_a_pass_still_passes() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_os = "linux")), ignore = "needs Linux")]
 fn leaked_threads_cannot_prevent_a_pass() {
     let seeds: &[Option<u64>] = if harness::CAN_SIMULATE {
         &[None, Some(1), Some(2), Some(3), Some(4)]
