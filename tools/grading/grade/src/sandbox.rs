@@ -37,7 +37,7 @@ use clap::{Args, ValueEnum};
 use rustix::process::{Resource, getrlimit};
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 /// The hidden subcommand of `grade` that runs [`enter_and_exec`].
@@ -150,6 +150,19 @@ pub fn describe_lower_file_limit(file_bytes: u64) -> Option<String> {
     let limit = getrlimit(Resource::Fsize).current?;
     let kib = limit >> 10;
     (limit < file_bytes).then(|| format!("the system limited files to {kib} KiB (ulimit -f)"))
+}
+
+/// Returns whether the sandbox cannot read `path` even if its policy allows the enclosing `dir`.
+///
+/// Landlock's rules can be without effect on a folder that a virtual machine shares with its host.
+pub fn is_denied_despite_rule(dir: &Path, path: &Path) -> bool {
+    #[cfg(all(target_os = "linux", not(as_macos)))]
+    return linux::is_denied_despite_rule(dir, path);
+    #[cfg(any(as_macos, not(target_os = "linux")))]
+    {
+        let _ = (dir, path);
+        false
+    }
 }
 
 /// Returns one warning for each part of the sandbox that this machine cannot enforce.

@@ -166,6 +166,28 @@ fn reports_a_noexec_work_dir() {
     assert_eq!(stderr.lines().count(), 1, "{stderr}");
 }
 
+/// The sandbox's rule for the cache does not cover the target of a link, so a link imitates a shared
+/// folder, on which the rule grants nothing.
+#[test]
+fn builds_without_a_cache_that_the_sandbox_cannot_read() {
+    let lab = StubLabWorkspace::new();
+    let has_note = || {
+        let mut command = lab.grade_command("prepare");
+        let output = command
+            .arg("--cache")
+            .arg(lab.path("cache"))
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&output.stdout).contains("shared with the host")
+    };
+    assert!(!has_note());
+    let config_file = lab.path("cache/cargo/config.toml");
+    fs::rename(&config_file, lab.path("outside")).unwrap();
+    std::os::unix::fs::symlink(lab.path("outside"), config_file).unwrap();
+    assert!(has_note());
+}
+
 #[test]
 fn work_and_cache_options_never_delete_the_users_files() {
     let lab = StubLabWorkspace::new();

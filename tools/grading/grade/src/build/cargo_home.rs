@@ -15,6 +15,8 @@ use std::process::{Command, Stdio};
 /// The subdirectories of cargo's home that hold downloaded crates.
 const DOWNLOAD_DIR_NAMES: [&str; 2] = ["registry", "git"];
 
+pub const CONFIG_FILE_NAME: &str = "config.toml";
+
 /// Creates or updates the directory `home`, which the grader's builds use as `CARGO_HOME`. Returns
 /// the paths outside that directory that cargo needs to read, such as the user's downloaded crates.
 /// Several graders may call this at the same time.
@@ -22,7 +24,7 @@ const DOWNLOAD_DIR_NAMES: [&str; 2] = ["registry", "git"];
 /// # Errors
 /// Fails without changing anything if `home` has a config file that the grader did not write.
 pub fn create_or_update(home: &Path, cargo: &Path) -> Result<Vec<PathBuf>> {
-    let config_file = home.join("config.toml");
+    let config_file = home.join(CONFIG_FILE_NAME);
     // The links are created before the config file, so a config file without them is the user's.
     let has_config = config_file.exists();
     let has_links = DOWNLOAD_DIR_NAMES
@@ -53,7 +55,7 @@ pub fn create_or_update(home: &Path, cargo: &Path) -> Result<Vec<PathBuf>> {
     Ok(readable)
 }
 
-fn user_cargo_home() -> PathBuf {
+pub fn user_cargo_home() -> PathBuf {
     match std::env::var_os("CARGO_HOME") {
         Some(home) => home.into(),
         None => PathBuf::from(std::env::var_os("HOME").unwrap_or_default()).join(".cargo"),

@@ -9,6 +9,7 @@ mod compiler_errors;
 mod failure;
 mod rule_checks;
 mod sandboxed_cargo;
+mod shared_folders;
 mod submission;
 mod supervise;
 mod toolchain;
@@ -67,9 +68,16 @@ impl<'a> Builder<'a> {
     /// Finds the toolchain, and copies the workspace into the work directory.
     pub fn new(options: &'a Options, work_dir: &'a WorkDir) -> Result<Builder<'a>> {
         let toolchain = Toolchain::detect()?;
-        let cache = options.cache.as_deref().map(BuildCache::open).transpose()?;
+        let mut cache = options.cache.as_deref().map(BuildCache::open).transpose()?;
         workspace::copy(&options.workspace, &work_dir.workspace_dir())?;
         let vendor_dir = options.workspace.join("vendor").canonicalize().ok();
+        if vendor_dir.is_none()
+            && let Some(home) = cache.as_ref().map(BuildCache::cargo_home)
+            && let Some(note) = shared_folders::describe_unreadable_cache(&home, &toolchain)?
+        {
+            print_line(&note);
+            cache = None;
+        }
         // Cargo reaches downloaded sources through its home, and a cached build is valid only while
         // their paths stay the same. So the home lives in the cache, unless sources are vendored.
         let cargo_home = match (&cache, &vendor_dir) {
@@ -123,6 +131,7 @@ impl<'a> Builder<'a> {
             BuildStatus::Success { .. } => {}
             BuildStatus::Failed { stderr, .. } => {
                 print_text(&quote_output(&stderr));
+                shared_folders::ensure_readable(&self.cargo)?;
                 if getuid().is_root() && stderr.contains("Permission denied") {
                     print_line(
                         "When the grader runs as root, the compiler can read only files that are \

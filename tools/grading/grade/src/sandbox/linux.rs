@@ -10,7 +10,9 @@ use rustix::process::{Resource, Rlimit, getrlimit, getuid, setrlimit};
 use rustix::thread::{
     CapabilitySet, CapabilitySets, remove_capability_from_bounding_set, set_capabilities,
 };
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 
 /// The Landlock version to request. An older kernel enforces the features that it has.
 const LANDLOCK_ABI: ABI = ABI::V6;
@@ -127,6 +129,20 @@ fn lower_rlimit(resource: Resource, value: u64) -> Result<()> {
         maximum: lower(old.maximum),
     };
     Ok(setrlimit(resource, new)?)
+}
+
+/// Returns whether Landlock keeps a thread that may read `dir` from opening `path`.
+pub(super) fn is_denied_despite_rule(dir: &Path, path: &Path) -> bool {
+    let probe = || {
+        File::open(path).is_ok()
+            && apply_landlock(&[dir.to_path_buf()], &[]).is_ok()
+            && File::open(path).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
+    };
+    // Restrictions cannot be undone, so try them on a throwaway thread.
+    std::thread::scope(|scope| {
+        let thread = std::thread::Builder::new().spawn_scoped(scope, probe);
+        thread.is_ok_and(|thread| thread.join().unwrap_or(false))
+    })
 }
 
 /// Returns a warning for each of the two sandbox mechanisms, Landlock and seccomp, that this kernel
