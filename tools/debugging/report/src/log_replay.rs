@@ -15,8 +15,6 @@
 //! answered, only the entries that the server has applied are certain.
 
 mod entry_table;
-#[cfg(test)]
-mod model_tests;
 mod progress;
 mod saved_snapshots;
 mod server_log;
@@ -53,12 +51,12 @@ pub(crate) struct ReplayedLogs<'a> {
 /// A change to one server's log: the log is truncated to `kept_entries`, and `new_entries` are
 /// appended.
 pub(crate) struct LogChange {
-    at_micros: u64,
-    server: usize,
-    kept_entries: usize,
-    new_entries: Vec<EntryId>,
+    pub(crate) at_micros: u64,
+    pub(crate) server: usize,
+    pub(crate) kept_entries: usize,
+    pub(crate) new_entries: Vec<EntryId>,
     /// The state of the log after the change.
-    summary: LogSummary,
+    pub(crate) summary: LogSummary,
 }
 
 impl LogChange {

@@ -6,8 +6,6 @@
 pub(crate) mod log_evidence;
 pub(crate) mod log_safety;
 mod queries;
-#[cfg(test)]
-pub(crate) mod raft_model;
 pub(crate) mod relevance;
 #[allow(dead_code, reason = "only the `judge` crate reports what was checked")]
 pub(crate) mod rule_counts;

@@ -20,8 +20,6 @@ mod replies;
 mod request_ids;
 mod restores;
 mod service_evidence;
-#[cfg(test)]
-mod soundness_tests;
 mod split_votes;
 mod stuck_handlers;
 mod terms;
@@ -88,7 +86,7 @@ const KEY_VALUE_CHECKERS: &[ServiceChecker] = checkers! {
 
 /// Checkers for behavior that is safe, but that prevents elections or agreement if it persists.
 /// They are listed in order of priority.
-const LIVENESS_CHECKERS: &[Checker] = checkers! {
+pub(crate) const LIVENESS_CHECKERS: &[Checker] = checkers! {
     elections::find_leader_ignoring_newer_term:
         "A leader does not step down after it sees a newer term.",
     election_pace::find_hasty_elections:

@@ -34,14 +34,14 @@ pub(super) struct ServerLog {
 
 /// The properties of a log that the report shows, apart from the entries themselves.
 #[derive(PartialEq, Eq)]
-pub(super) struct LogSummary {
+pub(crate) struct LogSummary {
     len: usize,
     /// The last index that the server's snapshot covers.
     pub(super) snapshot_index: u64,
     pub(super) commit_index: u64,
     pub(super) last_applied: u64,
     /// Whether unknown entries may follow the known ones.
-    pub(super) may_have_more: bool,
+    pub(crate) may_have_more: bool,
     /// Whether the server's commit index may be higher than `commit_index`.
     pub(super) may_have_committed_more: bool,
 }

@@ -1,13 +1,13 @@
 //! Tests the checkers for false positives on thousands of random runs of a model of Raft.
 
-use super::LIVENESS_CHECKERS;
+use super::raft_model::{BUGGY_SERVER, InjectedBug, run_model};
 use crate::analysis::inference::Analysis;
 use crate::analysis::normalized::Normalized;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use crate::analysis::recording::Recording;
 use crate::analysis::safety::first_safety_violation;
 use crate::analysis::safety::log_evidence::CheckerInput;
-use crate::analysis::safety::raft_model::{BUGGY_SERVER, InjectedBug, run_model};
+use crate::explain::checkers::LIVENESS_CHECKERS;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeMap;

@@ -2,8 +2,8 @@
 //!
 //! Each format encodes the same RPCs, so the true value of every field is known.
 
+use super::raft_model::command_name;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
-use crate::analysis::safety::raft_model::command_name;
 use labgob::{Bytes, Outline, Token};
 use labrpc::Outlines;
 use serde::de::DeserializeOwned;

@@ -4,9 +4,9 @@
 //! its steps, the reconstructed logs are compared with the model's actual logs. They may be
 //! incomplete, but they must never show a wrong entry or claim that a log ends too early.
 
-use super::{EncodedCommands, ReplayedLogs, replay_logs};
 use crate::analysis::inference::Analysis;
 use crate::analysis::recording::Recording;
+use crate::log_replay::{EncodedCommands, ReplayedLogs, replay_logs};
 use labgob::{Outline, Token};
 use labrpc::{Failure, Outlines, Step};
 use lines::ServerState;

@@ -1,16 +1,16 @@
 //! Encodes the RPCs of random runs of a Raft model in each wire format, decodes them again, and
 //! compares the result with the original values.
 
+use super::raft_model::{InjectedBug, run_model};
 use super::wire_formats::{
     EncodedRpc, FIELD_TO_RENAME, FORMATS, PLACEHOLDER_FIELD_NAME, WireFormat, encode,
 };
-use super::{appended_entries, decode_rpcs};
+use crate::analysis::decode::{appended_entries, decode_rpcs};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::recording::Recording;
 use crate::analysis::safety::first_safety_violation;
 use crate::analysis::safety::log_evidence::CheckerInput;
-use crate::analysis::safety::raft_model::{InjectedBug, run_model};
 use crate::analysis::test_fixtures::recording_from_script;
 use labgob::Bytes;
 use labrpc::Step;
