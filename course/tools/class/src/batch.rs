@@ -90,6 +90,7 @@ pub fn run(
         roster: roster.as_ref(),
         zone: &policy.zone,
         lab,
+        workspace_rule: options.workspace_rule(),
         legacy_ledger: results.as_ref().and_then(LegacyLedger::read),
     };
     let CollectedUploads {
@@ -446,7 +447,7 @@ fn check_most_are_for_lab(ledger: &Ledger, lab: Lab) -> Result<()> {
     let mut other_lab_count = 0;
     for attempt in ledger.records.iter().filter_map(|r| r.attempt_to_test()) {
         let upload = &attempt.submission;
-        if attempt.has_solution(lab) {
+        if attempt.has_solution(lab) || !attempt.contents(lab).folders_in_doubt().is_empty() {
             count += 1;
         } else if upload.read_solution(lab.other()).is_some() {
             other_lab_count += 1;

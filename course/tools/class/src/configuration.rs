@@ -70,6 +70,9 @@ impl Configuration {
             legacy_folder::check_legacy_options_are_repeated(results, &settings, arguments)?;
             check_same_lab_part(results, arguments, &options)?;
         }
+        if let Some(note) = options.describe_remaining_extra_credit() {
+            console.print(&format!("{note}\n"))?;
+        }
         if let Some(previous) = &previous {
             let old = previous.values_by_option();
             let new = settings.values_by_option();

@@ -9,6 +9,7 @@ use crate::ledger::journal::Journal;
 use crate::ledger::roster_uploads;
 use crate::results::legacy_folder::LegacyLedger;
 use anyhow::{Result, ensure};
+use grade::WorkspaceRule;
 use grade::lab::Lab;
 use jiff::tz::TimeZone;
 use std::path::{Path, PathBuf};
@@ -21,6 +22,7 @@ pub struct IntakeOptions<'a> {
     pub roster: Option<&'a Roster>,
     pub zone: &'a TimeZone,
     pub lab: Lab,
+    pub workspace_rule: WorkspaceRule,
     pub legacy_ledger: Option<LegacyLedger<'a>>,
 }
 
@@ -46,6 +48,7 @@ impl<'a> IntakeOptions<'a> {
             self.zone,
             &known_systems,
             self.lab,
+            &self.workspace_rule,
         )?;
         let uploads = &mut found.submissions;
         ensure!(

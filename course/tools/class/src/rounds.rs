@@ -15,11 +15,27 @@ use crate::results::console::Console;
 use crate::results::output::OutputWriter;
 use anyhow::Result;
 use grade::lab::Lab;
-use handin::{Solution, write_atomically};
+use handin::write_atomically;
 use std::collections::{BTreeSet, HashMap};
 use std::fs;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
+
+/// An upload, and the folder in it that the instructor named.
+#[derive(PartialEq, Eq, Hash)]
+struct UploadKey {
+    upload_id: usize,
+    folder: Option<String>,
+}
+
+impl UploadKey {
+    fn new(attempt: &Attempt) -> UploadKey {
+        UploadKey {
+            upload_id: attempt.upload_id,
+            folder: attempt.submission.workspace_rule.folder.clone(),
+        }
+    }
+}
 
 /// The state of the testing during one run of `grade folder`.
 pub struct TestRounds<'a> {
@@ -27,9 +43,9 @@ pub struct TestRounds<'a> {
     grader: Grader<'a>,
     stored: &'a StoredTestResults,
     lab: Lab,
-    /// The results that last only for this run, by the index of their upload. Either the grader
-    /// failed, or it rejected an upload without a solution, which takes no time.
-    unstored: HashMap<usize, TestResults>,
+    /// The results that last only for this run. Either the grader failed, or it rejected an upload
+    /// without a solution, which takes no time.
+    unstored: HashMap<UploadKey, TestResults>,
     /// The students who were tested in this run, but whose grade has not been printed yet.
     unannounced: BTreeSet<usize>,
     has_prepared: bool,
@@ -56,7 +72,7 @@ impl<'a> TestRounds<'a> {
     /// Returns the results for the student's attempt to test, or `None` if it needs a run.
     pub fn find_results(&self, record: &StudentRecord) -> Option<TestResults> {
         let attempt = record.attempt_to_test()?;
-        let unstored = self.unstored.get(&attempt.upload_id).cloned();
+        let unstored = self.unstored.get(&UploadKey::new(attempt)).cloned();
         unstored.or_else(|| self.stored.read(attempt.solution(self.lab)?))
     }
 
@@ -101,7 +117,8 @@ impl<'a> TestRounds<'a> {
                         continue;
                     };
                     if let Some(results) = &unstored {
-                        self.unstored.insert(attempt.upload_id, results.clone());
+                        self.unstored
+                            .insert(UploadKey::new(attempt), results.clone());
                     }
                     output.test_results[student] = results.clone();
                     output.write_feedback(student)?;
@@ -155,12 +172,16 @@ impl<'a> TestRounds<'a> {
                     let args = self.args_for(&stages);
                     (stages, args)
                 }
-                None => Default::default(),
+                None => {
+                    let folder = attempt.submission.workspace_rule.folder.iter();
+                    let args = folder.map(|name| format!("--solution-folder={name}"));
+                    (Vec::new(), args.collect())
+                }
             };
             let scratch_dir = output.results.sources_dir(&record.name);
             jobs.push(GradingJob {
                 students: vec![student],
-                input: prepare_input(attempt, solution, scratch_dir)?,
+                input: prepare_input(attempt, self.lab, scratch_dir)?,
                 stages,
                 args,
             });
@@ -194,15 +215,14 @@ impl<'a> TestRounds<'a> {
 
 /// Returns what the grader should read for `attempt`. The grader takes one path, so the loose files
 /// or the commit of an upload without a solution are put in `scratch_dir`.
-fn prepare_input(
-    attempt: &Attempt,
-    solution: Option<&Solution>,
-    scratch_dir: PathBuf,
-) -> Result<JobInput> {
+fn prepare_input(attempt: &Attempt, lab: Lab, scratch_dir: PathBuf) -> Result<JobInput> {
     let upload = &attempt.submission;
+    let solution = attempt.solution(lab);
+    // Students with the same solution share the grader's output, so it must not name a workspace.
+    let is_graded_whole = !upload.is_missing() && attempt.contents(lab).graded_folder().is_none();
     Ok(
         match (upload.commit_to_extract(), &upload.paths[..], solution) {
-            (None, [path], _) if !upload.is_missing() => JobInput::Path(path.clone()),
+            (None, [path], _) if is_graded_whole => JobInput::Path(path.clone()),
             (_, _, Some(solution)) => JobInput::Solution(solution.clone()),
             (Some(commit), _, None) => {
                 let path = scratch_dir.join("commit.tar");

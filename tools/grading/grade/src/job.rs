@@ -23,7 +23,6 @@ use crate::sanitize::{quote_failure, quote_output, replace_control_chars};
 use crate::scoring::{Scoreboard, TestProgress};
 use crate::signals::termination_signals;
 use crate::starter;
-use crate::submission::read_submission;
 use crate::work_dir::WorkDir;
 use anyhow::{Context, Result, anyhow};
 use execute::TestRunners;
@@ -161,6 +160,11 @@ impl GradingJob {
     fn run_all_stages(&self, path: &Path) -> Result<()> {
         let release = self.options.release();
         print_line(&format!("grading with release {release} of the lab"));
+        if self.options.is_started_by_hand()
+            && let Some(note) = self.options.describe_remaining_extra_credit()
+        {
+            print_line(&note);
+        }
         let Some(solution) = self.read_and_check_submission(path)? else {
             return Ok(());
         };
@@ -215,12 +219,16 @@ impl GradingJob {
 
     /// Reads the submission and checks its source text. Returns `None` if it was rejected.
     fn read_and_check_submission(&self, path: &Path) -> Result<Option<Solution>> {
-        let submission = read_submission(&[path.to_path_buf()], self.options.part.lab())
+        let lab = self.options.part.lab();
+        let submission = self
+            .options
+            .workspace_rule()
+            .read_submission(&[path.to_path_buf()], lab)
             .context("cannot read the submission")?;
         let submission = match submission {
-            Ok(submission) => submission,
-            Err(message) => {
-                self.reject_submission(message.into());
+            Ok(found) => found.submission,
+            Err(rejection) => {
+                self.reject_submission(rejection.advise(lab).into());
                 return Ok(None);
             }
         };

@@ -3,10 +3,13 @@
 use crate::exact_part::ExactPart;
 use crate::hidden_tests::{HiddenFeedback, HiddenTests};
 use crate::release::find_release;
+use crate::results::round_points;
 use crate::rubric::Rubric;
 use crate::scoring_policy::{ScoringPolicy, TestPolicy};
+use crate::submission::WorkspaceRule;
 use crate::time_budget;
 use anyhow::{Context, Result, bail, ensure};
+use clap::builder::NonEmptyStringValueParser;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Parser, ValueEnum, value_parser};
 use lab::{GradedTest, LabPart, Part};
@@ -109,6 +112,13 @@ pub struct Options {
     pub part: Part,
     #[arg(long, value_delimiter = ',', value_name = "LIST", help = points_help_text())]
     points: Option<Vec<f64>>,
+    /// Require the bonus tests of 3A for full marks, instead of counting them as extra credit.
+    #[arg(long)]
+    require_bonus: bool,
+    /// If a submission has several workspaces, grade the one in this folder. Default: the one with
+    /// the student's work, or else the one that is named after the lab.
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    solution_folder: Option<String>,
     /// Whether to run the tests in real time or in simulated time.
     #[arg(long, value_enum, value_name = "CLOCK", default_value_t = Clock::Real)]
     pub time: Clock,
@@ -330,6 +340,21 @@ impl Options {
         given.unwrap_or_else(|| find_release(&self.workspace))
     }
 
+    /// Returns whether the grader was started by neither an autograder nor `grade folder`, whose
+    /// output goes to students.
+    pub(crate) fn is_started_by_hand(&self) -> bool {
+        self.release.is_none()
+    }
+
+    /// Returns the rule that chooses among several workspaces in a submission.
+    pub fn workspace_rule(&self) -> WorkspaceRule {
+        WorkspaceRule {
+            folder: self.solution_folder.clone(),
+            part: Some(self.lab_part()),
+            lab_workspace: Some(self.workspace.clone()),
+        }
+    }
+
     /// Returns the instructor's own tests, if there are any.
     pub fn hidden_tests(&self) -> Option<&HiddenTests> {
         self.hidden.as_ref()
@@ -491,7 +516,25 @@ impl Options {
     pub fn counts_toward_full_marks(&self, test: &GradedTest) -> bool {
         // A test is extra credit only when its part is graded alone. With `--part 3`, it is not.
         let is_extra_credit = test.is_extra_credit && self.lab_part() == test.lab_part();
-        !test.is_extra() && !is_extra_credit
+        !test.is_extra() && (self.require_bonus || !is_extra_credit)
+    }
+
+    /// If `--points` gives points to tests that remain extra credit, returns a note that names them.
+    pub fn describe_remaining_extra_credit(&self) -> Option<String> {
+        self.points.as_ref()?;
+        let mut list = String::new();
+        for (test, points) in self.selected_tests().ok()? {
+            if points > 0.0 && test.is_extra_credit && !self.counts_toward_full_marks(test) {
+                list += &format!("  {} ({points} points)\n", test.problem);
+            }
+        }
+        let full_marks = round_points(self.max_regular_points().ok()?);
+        (!list.is_empty()).then(|| {
+            format!(
+                "note: full marks are {full_marks} points, because these tests are still extra \
+                 credit:\n{list}To count them toward full marks, add --require-bonus after --points."
+            )
+        })
     }
 
     /// Returns the fraction of its points that `test` earns if the submission does not compile or

@@ -9,25 +9,33 @@
 
 mod entries;
 mod file_names;
+mod rejection;
 #[cfg(test)]
 mod tests;
 mod unused_code;
+mod workspaces;
 
 pub use file_names::is_archive;
+pub use rejection::{Rejection, RejectionKind};
 pub use unused_code::find_unused_code;
+pub use workspaces::WorkspaceRule;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use entries::Entry;
 use file_names::{case_insensitive_key, is_source_file, normalized_source_file_stem};
 use handin::{Solution, inline_modules};
-use lab::{Lab, StudentFile};
+use lab::{Lab, PRISTINE_ARCHIVE_PATH, StudentFile};
 use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
+use workspaces::Workspace;
 
 /// The maximum nesting depth to which the grader opens archives inside other archives.
 const MAX_ARCHIVE_NESTING_DEPTH: usize = 3;
+
+/// The maximum number of workspaces in a submission. Each costs a pass over all its entries.
+const MAX_WORKSPACES: usize = 100;
 
 /// The source files that were found in a student's submission.
 #[derive(Debug)]
@@ -38,26 +46,16 @@ pub struct Submission {
     pub remarks: Vec<String>,
 }
 
-/// A submission, and the contents of the files that its solution was made from.
-struct FoundSolution {
-    submission: Submission,
-    used_files: Vec<Vec<u8>>,
-}
-
-/// The reason why a submission cannot be graded.
-struct Rejection {
-    message: String,
-    /// Whether the submission was readable but contained none of the lab's files.
-    has_no_lab_files: bool,
-}
-
-impl From<anyhow::Error> for Rejection {
-    fn from(error: anyhow::Error) -> Rejection {
-        Rejection {
-            message: error.to_string(),
-            has_no_lab_files: false,
-        }
-    }
+/// A submission, and where in it the solution was found.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct FoundSolution {
+    /// The files to grade, and the notes about them.
+    pub submission: Submission,
+    /// The folder of the graded workspace, if the submission has several.
+    pub folder: Option<String>,
+    /// The contents of the files that are part of the solution, or of a workspace without own work.
+    known_files: Vec<Vec<u8>>,
 }
 
 /// A file that the lab requires, such as `raft.rs`, paired with the submitted file that provides
@@ -75,15 +73,26 @@ struct MatchedLabFile<'a> {
 /// # Errors
 /// The outer error means that a file cannot be read from disk, which is not the student's fault.
 pub fn read_submission(paths: &[PathBuf], lab: Lab) -> Result<Result<Submission, String>> {
-    let entries = list_entries(paths)?;
-    let result = find_solution(&entries, paths, lab);
-    for entry in &entries {
-        entry.ensure_no_disk_error()?;
+    let result = WorkspaceRule::default().read_submission(paths, lab)?;
+    Ok(result
+        .map(|found| found.submission)
+        .map_err(|rejection| rejection.advise(lab)))
+}
+
+impl WorkspaceRule {
+    /// Like [`read_submission`], but follows this rule, and says more about the result.
+    pub fn read_submission(
+        &self,
+        paths: &[PathBuf],
+        lab: Lab,
+    ) -> Result<Result<FoundSolution, Rejection>> {
+        let entries = list_entries(paths)?;
+        let result = find_solution(&entries, paths, lab, self);
+        for entry in &entries {
+            entry.ensure_no_disk_error()?;
+        }
+        Ok(result)
     }
-    Ok(result.map(|found| found.submission).map_err(|rejection| {
-        let command = lab.pack_command();
-        format!("{} Create the archive with `{command}`.", rejection.message)
-    }))
 }
 
 fn list_entries(paths: &[PathBuf]) -> Result<Vec<Entry>> {
@@ -111,55 +120,143 @@ fn find_solution(
     entries: &[Entry],
     paths: &[PathBuf],
     lab: Lab,
+    rule: &WorkspaceRule,
 ) -> Result<FoundSolution, Rejection> {
     let is_single_file = paths.len() == 1 && paths[0].is_file();
+    let search = SearchOptions {
+        lab,
+        rule,
+        depth: 0,
+    };
     match entries {
         // A single file is treated as an archive even if it has no extension.
         [entry] if is_single_file && !is_source_file(&entry.name) => {
-            find_solution_in_archive(entry, lab, 1)
+            find_solution_in_archive(entry, search)
         }
-        _ => find_solution_in_entries(entries, lab, 0),
+        _ => find_solution_in_entries(entries, search),
     }
 }
 
-/// Finds the lab's source files and their modules inside `archive`. `depth` is the number of
-/// archives that enclose its contents.
-fn find_solution_in_archive(
-    archive: &Entry,
+/// What to look for among some entries.
+#[derive(Clone, Copy)]
+struct SearchOptions<'a> {
     lab: Lab,
+    rule: &'a WorkspaceRule,
+    /// The number of archives that enclose the entries.
     depth: usize,
-) -> Result<FoundSolution, Rejection> {
-    find_solution_in_entries(&archive.list_archive()?, lab, depth)
 }
 
-/// Finds the lab's source files and their modules among `entries`. `depth` is the number of
-/// archives that enclose the entries.
+/// Finds the lab's source files and their modules inside `archive`.
+fn find_solution_in_archive(
+    archive: &Entry,
+    mut search: SearchOptions<'_>,
+) -> Result<FoundSolution, Rejection> {
+    search.depth += 1;
+    find_solution_in_entries(&archive.list_archive()?, search)
+}
+
+/// Finds the lab's source files and their modules among `entries`, all in one workspace.
 fn find_solution_in_entries(
     entries: &[Entry],
-    lab: Lab,
-    depth: usize,
+    search: SearchOptions<'_>,
 ) -> Result<FoundSolution, Rejection> {
+    let SearchOptions { lab, rule, .. } = search;
     let entries: Vec<&Entry> = entries
         .iter()
         .filter(|entry| !file_names::is_hidden_or_backup(&entry.path))
         .collect();
+    let outermost = assemble_solution(&entries, &entries, search);
+    let roots = workspaces::find_roots(&entries, lab);
+    if roots.len() < 2 {
+        return outermost;
+    }
+    if roots.len() > MAX_WORKSPACES {
+        return Err(anyhow!("The submission has over {MAX_WORKSPACES} copies of the lab.").into());
+    }
+
+    let mut copies = Vec::new();
+    let mut handed_out_files = Vec::new();
+    for root in roots {
+        let lab_files = list_lab_files(&entries, &root, lab);
+        let (solution, has_own_work) = match assemble_solution(&lab_files, &entries, search) {
+            Ok(found) if rule.is_handed_out(&found.submission.solution) => {
+                handed_out_files.extend(found.known_files);
+                (Some(found.submission.solution), false)
+            }
+            Ok(found) => (Some(found.submission.solution), true),
+            Err(rejection) => (None, rejection.kind == RejectionKind::Unreadable),
+        };
+        copies.push(Workspace {
+            root,
+            solution,
+            has_own_work,
+        });
+    }
+    // These are no workspaces, but the folders of one solution.
+    if copies.iter().all(|copy| copy.solution.is_none()) {
+        return outermost;
+    }
+
+    let outermost = outermost.ok().map(|found| found.submission.solution);
+    let chosen = rule.choose(&copies, outermost.as_ref(), lab)?;
+    let name = chosen.name();
+    let lab_files = list_lab_files(&entries, &chosen.root, lab);
+    let mut found =
+        assemble_solution(&lab_files, &entries, search).map_err(|rejection| Rejection {
+            message: format!(
+                "The workspace in {name:?} cannot be graded. {}",
+                rejection.message
+            ),
+            ..rejection
+        })?;
+    let remarks = &mut found.submission.remarks;
+    remarks.push(format!(
+        "grading the workspace in {name:?}, one of {} in the submission",
+        copies.len()
+    ));
+    if rule.is_outside_named_folder(&chosen.root) {
+        remarks.push("no workspace is in the folder that --solution-folder names".to_string());
+    }
+    found.known_files.extend(handed_out_files);
+    found.folder = Some(name);
+    Ok(found)
+}
+
+/// Returns the `entries` that may be the lab's files in the workspace at `root`.
+fn list_lab_files<'a>(entries: &[&'a Entry], root: &Path, lab: Lab) -> Vec<&'a Entry> {
+    let mut lab_files = entries.to_vec();
+    lab_files.retain(|entry| {
+        let is_match = |file| entry.is_named_like(file) && workspaces::root_of(entry, file) == root;
+        entry.path.starts_with(root) && lab.files().iter().any(is_match)
+    });
+    lab_files
+}
+
+/// Takes the lab's source files from the `candidates`, or from an archive among them. Their modules
+/// may be any of the `entries`.
+fn assemble_solution(
+    candidates: &[&Entry],
+    entries: &[&Entry],
+    search: SearchOptions<'_>,
+) -> Result<FoundSolution, Rejection> {
+    let lab = search.lab;
     let mut remarks = Vec::new();
     let mut found = Vec::new();
     let mut missing = Vec::new();
     for file in lab.files() {
-        match find_best_matching_entry(file, &entries, &mut remarks)? {
+        match find_best_matching_entry(file, candidates, &mut remarks)? {
             Some(entry) => found.push(MatchedLabFile { file, entry }),
             None => missing.push(file.name),
         }
     }
     if !missing.is_empty()
-        && depth < MAX_ARCHIVE_NESTING_DEPTH
-        && let Some(nested) = find_solution_in_nested_archives(&entries, lab, depth, &missing)?
+        && search.depth < MAX_ARCHIVE_NESTING_DEPTH
+        && let Some(nested) = find_solution_in_nested_archives(candidates, search, &missing)?
     {
         return Ok(nested);
     }
 
-    let module_finder = ModuleFinder::new(&entries, &found);
+    let module_finder = ModuleFinder::new(entries, &found);
     let mut files = Vec::new();
     for found_file in &found {
         files.push((found_file.file, module_finder.inline_modules(found_file)?));
@@ -172,23 +269,28 @@ fn find_solution_in_entries(
         .filter(|entry| !lab.files().iter().any(|file| entry.is_named_like(file)))
         .collect();
 
-    if lab == Lab::Three
-        && ignored.is_empty()
-        && found.iter().map(|one| one.file).eq(Lab::Two.files())
-    {
+    let has_only_raft = found.iter().map(|one| one.file).eq(Lab::Two.files());
+    if lab == Lab::Three && ignored.is_empty() && has_only_raft {
         let message = "This is a submission for Lab 2, but Lab 3 is being graded. It must contain \
                        raft.rs, server.rs, client.rs and common.rs.";
-        return Err(anyhow!(message).into());
+        return Err(Rejection {
+            message: message.to_string(),
+            kind: RejectionKind::EarlierLab,
+        });
     }
     if !missing.is_empty() {
         let mut message = format!("The submission is missing {}.", missing.join(", "));
         if let Some(example) = ignored.first() {
             message += &format!(" It contains {:?}.", example.name);
         }
-        return Err(Rejection {
-            message,
-            has_no_lab_files: found.is_empty(),
-        });
+        let kind = if found.is_empty() {
+            RejectionKind::NoLabFiles
+        } else if has_only_raft {
+            RejectionKind::EarlierLab
+        } else {
+            RejectionKind::Unreadable
+        };
+        return Err(Rejection { message, kind });
     }
     match &ignored[..] {
         [] => {}
@@ -207,7 +309,8 @@ fn find_solution_in_entries(
             solution: Solution { lab, files },
             remarks,
         },
-        used_files: used.filter_map(|entry| entry.read_source().ok()).collect(),
+        folder: None,
+        known_files: used.filter_map(|entry| entry.read_source().ok()).collect(),
     })
 }
 
@@ -218,19 +321,21 @@ fn find_solution_in_entries(
 /// grader reject the submission. Otherwise, such an archive is skipped.
 fn find_solution_in_nested_archives(
     entries: &[&Entry],
-    lab: Lab,
-    depth: usize,
+    search: SearchOptions<'_>,
     missing: &[&str],
 ) -> Result<Option<FoundSolution>, Rejection> {
-    let has_files_outside = missing.len() < lab.files().len();
+    let has_files_outside = missing.len() < search.lab.files().len();
     let mut archives = entries.to_vec();
-    archives.retain(|entry| is_archive(&entry.name));
+    archives
+        .retain(|entry| is_archive(&entry.name) && !entry.path.ends_with(PRISTINE_ARCHIVE_PATH));
     archives.sort_by(|a, b| (a.mtime, &a.name).cmp(&(b.mtime, &b.name)));
     while let Some(archive) = archives.pop() {
-        let mut found = match find_solution_in_archive(archive, lab, depth + 1) {
+        let mut found = match find_solution_in_archive(archive, search) {
             Ok(found) => found,
             // The archive probably holds something else, such as logs.
-            Err(rejection) if rejection.has_no_lab_files || has_files_outside => continue,
+            Err(rejection) if rejection.kind == RejectionKind::NoLabFiles || has_files_outside => {
+                continue;
+            }
             Err(rejection) => return Err(rejection),
         };
         let name = &archive.name;
@@ -326,20 +431,6 @@ fn find_best_matching_entry<'a>(
         );
     }
 
-    // The student may have meant another copy of the workspace that is nested more deeply.
-    let deeper_version = candidates.iter().find(|(entry, rank)| {
-        let is_build_output = entry.path.iter().any(|part| part == "target");
-        rank.has_workspace_path
-            && *rank < best_rank
-            && !is_build_output
-            && !entry.read_source().is_ok_and(|other| other == contents)
-    });
-    if let Some((deeper, _)) = deeper_version {
-        remarks.push(format!(
-            "grading {:?} instead of the more deeply nested {:?}",
-            chosen.name, deeper.name
-        ));
-    }
     if best_rank.name_match != NameMatch::Exact {
         remarks.push(format!("using {:?} as {}", chosen.name, file.name));
     }

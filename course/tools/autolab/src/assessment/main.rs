@@ -35,6 +35,14 @@ fn main() -> ExitCode {
 
 /// Writes the tar or the zip, and tells the instructor which Rust version it records.
 fn write_package(options: &Options) -> Result<()> {
+    let grading = &options.grading;
+    let warnings = preflight::check_tests(&grading.workspace, &[grading.lab_part()])?;
+    for line in warnings
+        .into_iter()
+        .chain(grading.describe_remaining_extra_credit())
+    {
+        eprintln!("{line}");
+    }
     smoke_test::grade_one_test(options)?;
     if options.gradescope {
         gradescope::write_autograder_zip(options)?;

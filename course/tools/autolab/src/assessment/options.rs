@@ -202,11 +202,11 @@ impl Options {
 /// Checks that the grader's arguments can be pasted into a Makefile or a shell command without
 /// quoting.
 fn validate_forwarded_args(args: &str) -> Result<()> {
-    let is_safe_char = |c: char| c.is_ascii_alphanumeric() || "-=.,_".contains(c);
+    let is_safe_char = |c: char| c.is_ascii_alphanumeric() || "-=.,_/".contains(c);
     let is_safe_arg = |arg: &str| arg.starts_with("--") && arg.chars().all(is_safe_char);
     ensure!(
         args.split_whitespace().all(is_safe_arg),
-        "grader options may contain only letters, digits and \"-=.,_\", but these do not: {args}"
+        "grader options may contain only letters, digits and \"-=.,_/\", but these do not: {args}"
     );
     Ok(())
 }

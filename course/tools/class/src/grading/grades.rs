@@ -9,6 +9,7 @@ use crate::ledger::records::StudentRecord;
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
+use grade::lab::Lab;
 use grade::{GradingResult, Options, Reason};
 
 /// The name that stands in for a test's name in a list of failures, if the submission failed to
@@ -17,6 +18,7 @@ pub const BUILD_STAGE: &str = "the build";
 
 /// How points become a grade.
 pub struct GradingScheme {
+    lab: Lab,
     /// The points for all tests, including extra credit.
     pub points_with_extra_credit: f64,
     pub test_names: Vec<&'static str>,
@@ -54,6 +56,7 @@ impl GradingScheme {
             .and_then(GradeBook::max_grade);
         let chosen_maximum = settings.full_marks.or(settings.out_of);
         Ok(GradingScheme {
+            lab: options.part.lab(),
             points_with_extra_credit,
             test_names: tests.iter().map(|(test, _)| test.problem).collect(),
             full_marks,
@@ -250,6 +253,10 @@ impl Grade {
                 self.calculation_steps.push(format!("Graded: {choice}"));
                 notes.push(choice);
             }
+            if let Some(folder) = attempt.contents(scheme.lab).graded_folder() {
+                self.calculation_steps
+                    .push(format!("Graded workspace: {folder:?}"));
+            }
             self.calculation_steps.push(format!(
                 "Tests: {points} of {} points",
                 scheme.points_with_extra_credit
@@ -392,7 +399,7 @@ fn describe_graded_submission(record: &StudentRecord, policy: &LatePolicy) -> Op
         Some("the last submission before the deadline".to_string())
     } else if has(Decision::SameSolution) {
         Some("the first submission of this solution".to_string())
-    } else if has(Decision::NoSolution) && !has(Decision::TooLate) {
+    } else if (has(Decision::NoSolution) || has(Decision::Unreadable)) && !has(Decision::TooLate) {
         Some("the newest submission that has a solution".to_string())
     } else if has(Decision::Inactive) && !has(Decision::TooLate) {
         Some("the active version".to_string())

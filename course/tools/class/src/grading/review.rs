@@ -7,6 +7,7 @@
 mod adjustment;
 mod course_system;
 mod notes;
+mod unreadable;
 mod uploads;
 
 use crate::grading::given_grades::GivenGrades;
@@ -21,6 +22,7 @@ use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::repeats::is_new_since;
 use crate::model::lateness::LatePolicy;
 use crate::model::lms;
+use crate::model::submission::Contents;
 use grade::lab::Lab;
 
 /// The evidence that a class's grades are compared with.
@@ -111,6 +113,7 @@ struct GradeReview<'a> {
 
 impl GradeReview<'_> {
     fn check(&self) -> Result<(), Obstacle> {
+        self.check_unreadable_uploads()?;
         self.check_other_uploads()?;
         self.check_partners()?;
         self.check_adjustment()?;
@@ -126,8 +129,8 @@ impl GradeReview<'_> {
         confirmed.value == self.points && !attempts.any(|one| self.is_unseen(one, confirmed))
     }
 
-    /// Returns whether `attempt` has a solution that no run had shown when the instructor wrote a
-    /// `correction`, and that no line up to it names.
+    /// Returns whether `attempt` may have a solution that no run had shown when the instructor
+    /// wrote a `correction`, and that no line up to it names.
     fn is_unseen(&self, attempt: &Attempt, correction: &Corrected<f64>) -> bool {
         // In a course system, an `owner` also covers the account's future uploads.
         let is_by_hand = *attempt.submission.system == lms::COLLECTED_BY_HAND
@@ -142,7 +145,10 @@ impl GradeReview<'_> {
             first_run - 1
         };
         is_new_since(&self.record.attempts, attempt, last_seen_run, self.lab)
-            && attempt.has_solution(self.lab)
+            && matches!(
+                attempt.contents(self.lab),
+                Contents::Solution { .. } | Contents::Unreadable(_)
+            )
     }
 
     fn check_previous_run(&self) -> Result<(), Doubt> {

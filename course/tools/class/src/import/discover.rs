@@ -20,6 +20,7 @@ use crate::model::submission::{
     Submission, SubmissionTime, file_name, is_code_saved_as_text, list_folder,
 };
 use anyhow::{Context, Result};
+use grade::WorkspaceRule;
 use grade::is_archive;
 use grade::lab::Lab;
 use jiff::Timestamp;
@@ -47,6 +48,7 @@ pub fn find_submissions(
     zone: &TimeZone,
     known_systems: &[String],
     lab: Lab,
+    workspace_rule: &WorkspaceRule,
 ) -> Result<DiscoveredFiles> {
     let real_folder = folder
         .canonicalize()
@@ -65,7 +67,8 @@ pub fn find_submissions(
 
     let mut found = scanner.found;
     add_section_to_ambiguous_accounts(&mut found.submissions);
-    for submission in mem::take(&mut found.submissions) {
+    for mut submission in mem::take(&mut found.submissions) {
+        submission.workspace_rule = workspace_rule.clone();
         let is_by_hand = *submission.system == lms::COLLECTED_BY_HAND;
         let entry = submission.paths[0].clone();
         for mut upload in versions::split_into_uploads(submission, lab) {
@@ -529,10 +532,17 @@ fn has_lab_files(path: &Path) -> bool {
         is_packed || name.ends_with(".rs") || known_names.contains(&name.as_str())
     };
     if path.is_dir() {
-        list_folder(path).is_ok_and(|entries| entries.iter().any(|entry| is_lab_file(entry)))
+        has_folder_per_lab(path)
+            || list_folder(path).is_ok_and(|entries| entries.iter().any(|entry| is_lab_file(entry)))
     } else {
         is_lab_file(path)
     }
+}
+
+/// Returns whether the workspaces in `folder` are one student's, and not those of a section.
+fn has_folder_per_lab(folder: &Path) -> bool {
+    let has_workspace = |name: &&str| folder.join(name).join("raft").is_dir();
+    ["lab2", "lab3"].iter().all(has_workspace)
 }
 
 /// Returns whether a file of the `upload` in `folder` has a path such as `anna_LATE.tar`.

@@ -78,7 +78,8 @@ fn split_commits(unsplit: &Submission, lab: Lab) -> Option<Vec<Submission>> {
     };
     let mut commits = Commit::list(&clone)?;
     let head = commits.iter_mut().rfind(|one| !one.is_on_other_branch)?;
-    let committed = head.read_solution(lab).ok()?;
+    let committed = head.read_submission(lab, &unsplit.workspace_rule).ok()?;
+    let committed = committed.ok().map(|found| found.submission.solution);
     let is_clean = without_crlf(committed) == without_crlf(unsplit.read_solution(lab));
     head.is_checked_out = is_clean;
 

@@ -56,6 +56,8 @@ pub enum Decision {
     SameSolution,
     /// It has no solution, but another upload does or may.
     NoSolution,
+    /// The grader cannot read its solution, but another upload has or may have one.
+    Unreadable,
     /// The instructor assigned an upload from another account to the student, which rules out the
     /// uploads from this account.
     OtherAccountAssigned,
@@ -105,6 +107,16 @@ impl Attempt {
     /// Returns whether the decision to grade or to skip this attempt has yet to be made.
     pub fn is_undecided(&self) -> bool {
         self.decision == Decision::Undecided
+    }
+
+    /// Makes the attempt stand for the workspace in `folder`, if the upload has several.
+    pub fn select_folder(&mut self, folder: &str) {
+        self.submission.workspace_rule.folder = Some(folder.to_string());
+        self.lazy_contents = self.lazy_contents.in_folder(folder);
+        // The working tree may have uncommitted changes in this folder.
+        if let Some(commit) = &mut self.submission.commit {
+            commit.is_checked_out = false;
+        }
     }
 
     pub fn contents(&self, lab: Lab) -> &Contents {

@@ -53,6 +53,8 @@ pub struct StudentCorrections {
     pub adjustment: Option<Corrected<f64>>,
     /// The points that the instructor has checked, so that they raise no doubt.
     pub confirmed: Option<Corrected<f64>>,
+    /// The folder to grade in each upload that has several workspaces.
+    pub folder: Option<Corrected<String>>,
     pub comment: Option<Corrected<String>>,
 }
 
@@ -260,6 +262,7 @@ impl Corrections {
                 extension: self.merge_cell("extension", old.extension, new.extension),
                 excused: self.merge_cell("excused", old.excused, new.excused),
                 adjustment: self.merge_cell("adjustment", old.adjustment, new.adjustment),
+                folder: self.merge_cell("folder", old.folder, new.folder),
                 comment: self.merge_cell("comment", old.comment, new.comment),
             };
             self.students.insert(student, merged);
@@ -387,6 +390,7 @@ impl ParsedLine {
                 excused: parse_corrected(line, journal, "excused", parse_yes_or_no)?,
                 adjustment: parse_corrected(line, journal, "adjustment", parse_points)?,
                 confirmed: parse_corrected(line, journal, "confirmed", parse_points)?,
+                folder: parse_corrected(line, journal, "folder", |text| Ok(text.to_string()))?,
                 comment: parse_corrected(line, journal, "comment", |text| Ok(text.to_string()))?,
             },
         })
@@ -398,6 +402,7 @@ impl ParsedLine {
             || new.excused.is_some()
             || new.adjustment.is_some()
             || new.confirmed.is_some()
+            || new.folder.is_some()
     }
 
     fn has_counts_or_owner(&self) -> bool {

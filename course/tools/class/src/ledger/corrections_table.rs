@@ -19,7 +19,7 @@ pub const NO_STUDENT: &str = "nobody";
 pub const GROUP_SEPARATOR: &str = " + ";
 
 /// The columns of a new file. Scripts append lines to it, so new columns go at the end.
-const COLUMN_NAMES: [&str; 11] = [
+const COLUMN_NAMES: [&str; 12] = [
     "student",
     "file",
     "days late",
@@ -31,6 +31,7 @@ const COLUMN_NAMES: [&str; 11] = [
     "owner",
     "notes",
     "confirmed",
+    "folder",
 ];
 
 /// The columns whose cells say something about an upload. Together, those cells identify a line in
@@ -38,7 +39,7 @@ const COLUMN_NAMES: [&str; 11] = [
 const UPLOAD_COLUMNS: [&str; 5] = ["student", "file", "days late", "counts", "owner"];
 
 /// The columns whose cells are about a student, and which the journal records one by one.
-const STUDENT_COLUMNS: [&str; 4] = ["extension", "excused", "adjustment", "confirmed"];
+const STUDENT_COLUMNS: [&str; 5] = ["extension", "excused", "adjustment", "confirmed", "folder"];
 
 /// The lowest number of a line that is only being tried out, and is not in the file.
 pub const FIRST_TRIAL_LINE: usize = usize::MAX / 2;

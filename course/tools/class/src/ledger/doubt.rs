@@ -16,7 +16,7 @@ pub struct Doubt {
     pub readings: Vec<Reading>,
     /// A sentence about another way to settle the doubt, such as an option.
     pub advice: Option<&'static str>,
-    /// Whether a missing upload could give a grade that none of the readings gives.
+    /// Whether a missing or unreadable upload could give a grade that none of the readings gives.
     pub lacks_upload: bool,
     /// Whether the fact is printed without wrapping, as earlier releases printed it.
     pub stays_on_one_line: bool,

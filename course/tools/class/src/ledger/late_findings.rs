@@ -134,8 +134,10 @@ impl LatenessFinder<'_> {
                     .as_ref()
                     .is_some_and(|v| v.line > line.days.line);
             attempt.submission.identity.first_run <= written_after_run
-                && (matches!(attempt.decision, Decision::Undecided | Decision::NoSolution)
-                    || is_discarded_later)
+                && (matches!(
+                    attempt.decision,
+                    Decision::Undecided | Decision::NoSolution | Decision::Unreadable
+                ) || is_discarded_later)
         });
         let mut targets = find_newest(attempts, &known);
         if let Some(instructors_choice) = self

@@ -216,6 +216,11 @@ impl LedgerBuilder<'_> {
             _ => None,
         };
         let mut attempts = self.collect_attempts(student);
+        if let Some(folder) = &corrections.folder {
+            for attempt in &mut attempts {
+                attempt.select_folder(&folder.value);
+            }
+        }
         let ChoiceOptions { lab, rule, .. } = self.options;
         rule_out_uploads_without_solution(&mut attempts, lab);
         let override_line = self.apply_account_override(student, &mut attempts);

@@ -8,7 +8,7 @@ use crate::model::submission::Contents;
 use grade::lab::Lab;
 
 /// Rules out each upload without a solution, unless the student has no other kind. The `attempts`
-/// must be sorted, newest first.
+/// must be sorted, newest first. The review of the grade asks about the unreadable ones.
 pub fn rule_out_uploads_without_solution(attempts: &mut [Attempt], lab: Lab) {
     let mut empty = Vec::new();
     let mut has_other_kind = false;
@@ -18,7 +18,7 @@ pub fn rule_out_uploads_without_solution(attempts: &mut [Attempt], lab: Lab) {
         if has_other_kind && attempt.submission.commit.is_some() {
             continue;
         }
-        if *attempt.contents(lab) != Contents::NoSolution {
+        if !attempt.contents(lab).is_rejected() {
             has_other_kind = true;
         } else if attempt.verdict.is_none() {
             empty.push(index);
@@ -26,7 +26,10 @@ pub fn rule_out_uploads_without_solution(attempts: &mut [Attempt], lab: Lab) {
     }
     if has_other_kind {
         for index in empty {
-            attempts[index].decision = Decision::NoSolution;
+            attempts[index].decision = match attempts[index].contents(lab) {
+                Contents::Unreadable(_) => Decision::Unreadable,
+                _ => Decision::NoSolution,
+            };
         }
     }
 }

@@ -5,7 +5,8 @@
 
 use anyhow::{Context, Result, ensure};
 use grade::lab::Lab;
-use handin::{Solution, write_atomically};
+use grade::{FoundSolution, Rejection, WorkspaceRule};
+use handin::write_atomically;
 use jiff::Timestamp;
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -132,13 +133,16 @@ impl Commit {
             .with_context(|| format!("cannot read {} in {}", self.hash, self.git_dir.display()))
     }
 
-    /// Reads the source code. Returns `None` if the grader would reject it.
-    pub fn read_solution(&self, lab: Lab) -> Result<Option<Solution>> {
+    /// Reads the source code. The inner error says why the grader would reject it.
+    pub fn read_submission(
+        &self,
+        lab: Lab,
+        rule: &WorkspaceRule,
+    ) -> Result<Result<FoundSolution, Rejection>> {
         let folder = tempfile::tempdir()?;
         let path = folder.path().join("commit.tar");
         fs::write(&path, self.to_archive()?)?;
-        let submission = grade::read_submission(&[path], lab)?;
-        Ok(submission.ok().map(|submission| submission.solution))
+        rule.read_submission(&[path], lab)
     }
 }
 

@@ -5,9 +5,12 @@ use crate::model::git::Commit;
 use crate::model::identifier::{Author, Kind};
 use crate::model::lateness::LatenessFinding;
 use crate::model::lms::{self, CourseSystem};
-use grade::lab::Lab;
+use grade::lab::{Lab, PRISTINE_ARCHIVE_PATH};
+use grade::{Rejection, RejectionKind, WorkspaceRule};
 use handin::Solution;
 use jiff::Timestamp;
+use parking_lot::Mutex;
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::{fs, io};
@@ -61,15 +64,22 @@ pub struct Submission {
     /// student who made it.
     pub placeholder_for_student: Option<usize>,
     pub identity: UploadIdentity,
+    pub workspace_rule: WorkspaceRule,
 }
 
 /// What an upload contains.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Contents {
-    Solution(Solution),
-    /// The grader would reject the upload, for example because it is a write-up or is damaged.
+    Solution {
+        solution: Solution,
+        /// The folder of the graded workspace, if the upload has several.
+        folder: Option<String>,
+    },
+    /// The upload is known to have no solution, for example because it is a write-up.
     NoSolution,
-    /// The upload's files are missing or cannot be read.
+    /// The upload may have a solution, but the grader cannot read it or cannot tell which it is.
+    Unreadable(Rejection),
+    /// The upload's files are missing, or the disk cannot read them.
     Unknown,
 }
 
@@ -79,14 +89,49 @@ pub struct LazyContents {
     pub contents: Arc<OnceLock<Contents>>,
     /// The result of [`Submission::find_unused_code`].
     pub unused_code: Arc<OnceLock<Vec<String>>>,
+    by_folder: Arc<Mutex<HashMap<String, LazyContents>>>,
+}
+
+impl LazyContents {
+    /// Returns what the same upload shows if a correction names the `folder` to grade.
+    pub fn in_folder(&self, folder: &str) -> LazyContents {
+        self.by_folder
+            .lock()
+            .entry(folder.to_string())
+            .or_default()
+            .clone()
+    }
 }
 
 impl Contents {
     pub fn solution(&self) -> Option<&Solution> {
         match self {
-            Contents::Solution(solution) => Some(solution),
-            Contents::NoSolution | Contents::Unknown => None,
+            Contents::Solution { solution, .. } => Some(solution),
+            _ => None,
         }
+    }
+
+    /// Returns whether the grader would reject the upload.
+    pub fn is_rejected(&self) -> bool {
+        matches!(self, Contents::NoSolution | Contents::Unreadable(_))
+    }
+
+    /// Returns the folder of the graded workspace, if the upload has several.
+    pub fn graded_folder(&self) -> Option<&str> {
+        match self {
+            Contents::Solution { folder, .. } => folder.as_deref(),
+            _ => None,
+        }
+    }
+
+    /// Returns the folders of the workspaces among which the grader cannot choose.
+    pub fn folders_in_doubt(&self) -> &[String] {
+        if let Contents::Unreadable(rejection) = self
+            && let RejectionKind::SeveralWorkspaces(folders) = &rejection.kind
+        {
+            return folders;
+        }
+        &[]
     }
 }
 
@@ -138,6 +183,7 @@ impl Submission {
             attachments: Vec::new(),
             placeholder_for_student: None,
             identity: UploadIdentity::default(),
+            workspace_rule: WorkspaceRule::default(),
         }
     }
 
@@ -222,18 +268,32 @@ impl Submission {
         self.read_contents(lab).solution().cloned()
     }
 
+    /// Returns whether this is the archive of starter code that every unpacked handout has.
+    fn is_handouts_archive(&self) -> bool {
+        self.main_path().ends_with(PRISTINE_ARCHIVE_PATH)
+    }
+
     pub fn read_contents(&self, lab: Lab) -> Contents {
         if self.is_missing() {
             return self.kept_contents.clone();
         }
-        let solution = match self.commit_to_extract() {
-            Some(commit) => commit.read_solution(lab),
-            None => grade::read_submission(&self.paths, lab)
-                .map(|submission| submission.ok().map(|submission| submission.solution)),
+        if self.is_handouts_archive() {
+            return Contents::NoSolution;
+        }
+        let result = match self.commit_to_extract() {
+            Some(commit) => commit.read_submission(lab, &self.workspace_rule),
+            None => self.workspace_rule.read_submission(&self.paths, lab),
         };
-        match solution {
-            Ok(Some(solution)) => Contents::Solution(solution),
-            Ok(None) => Contents::NoSolution,
+        match result {
+            Ok(Ok(found)) => Contents::Solution {
+                solution: found.submission.solution,
+                folder: found.folder,
+            },
+            Ok(Err(rejection)) => match rejection.kind {
+                RejectionKind::NoLabFiles | RejectionKind::EarlierLab => Contents::NoSolution,
+                _ if self.paths.iter().all(|path| is_document(path)) => Contents::NoSolution,
+                _ => Contents::Unreadable(rejection),
+            },
             Err(_) => Contents::Unknown,
         }
     }
@@ -242,19 +302,20 @@ impl Submission {
     /// not use. If the upload has no solution, that includes any file that is not known to be
     /// harmless. In git, only the working tree is searched.
     pub fn find_unused_code(&self, contents: &Contents, lab: Lab) -> Vec<String> {
-        if self.is_missing() || self.commit_to_extract().is_some() {
+        if self.is_missing() || self.is_handouts_archive() || self.commit_to_extract().is_some() {
             return Vec::new();
         }
-        let names = grade::find_unused_code(&self.paths, lab).unwrap_or_default();
-        if !names.is_empty() || *contents != Contents::NoSolution {
+        let names = self
+            .workspace_rule
+            .find_unused_code(&self.paths, lab)
+            .unwrap_or_default();
+        if !names.is_empty() || !contents.is_rejected() {
             return names;
         }
         let is_harmless = |path: &PathBuf| {
             let was_searched =
                 path.is_dir() || path.is_file() && grade::is_archive(&file_name(path));
-            let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
-            let is_document = DOCUMENT_EXTENSIONS.iter().any(|one| extension == *one);
-            was_searched || is_document && !is_code_saved_as_text(path)
+            was_searched || is_document(path)
         };
         let unknown = self.paths.iter().filter(|path| !is_harmless(path));
         unknown.map(|path| file_name(path)).collect()
@@ -283,6 +344,14 @@ pub fn list_folder(folder: &Path) -> io::Result<Vec<PathBuf>> {
     }
     paths.sort();
     Ok(paths)
+}
+
+/// Returns whether `path` is a write-up or a picture.
+fn is_document(path: &Path) -> bool {
+    let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
+    path.is_file()
+        && DOCUMENT_EXTENSIONS.iter().any(|one| extension == *one)
+        && !is_code_saved_as_text(path)
 }
 
 /// Returns whether `path` is a text file with Rust code. Some mail servers accept code only so.

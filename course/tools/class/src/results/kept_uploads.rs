@@ -29,15 +29,23 @@ pub fn save(
     for (upload, LazyContents { contents, .. }) in uploads.iter().zip(contents) {
         let path = kept_path(results, upload, lab);
         let is_cheap = upload.commit.is_none() || contents.get().is_some();
-        let Some(path) = path.filter(|path| is_cheap && !path.exists()) else {
+        // Another release or another `--solution-folder` may have read the upload differently.
+        let may_differ = |path: &PathBuf| !path.exists() || contents.get().is_some();
+        let Some(path) = path.filter(|path| is_cheap && may_differ(path)) else {
             continue;
         };
         let texts = match contents.get_or_init(|| upload.read_contents(lab)) {
-            Contents::Solution(solution) => solution.files.iter().map(|(_, text)| text).collect(),
-            Contents::NoSolution => Vec::new(),
+            Contents::Solution { solution, .. } => {
+                solution.files.iter().map(|(_, text)| text).collect()
+            }
             Contents::Unknown => continue,
+            rejected if path.exists() || !rejected.folders_in_doubt().is_empty() => continue,
+            Contents::NoSolution | Contents::Unreadable(_) => Vec::new(),
         };
-        write_atomically(&path, serde_json::to_string(&texts)?)?;
+        let json = serde_json::to_string(&texts)?;
+        if !fs::read_to_string(&path).is_ok_and(|kept| kept == json) {
+            write_atomically(&path, json)?;
+        }
     }
     Ok(())
 }
@@ -49,7 +57,10 @@ fn read(results: &ResultsFolder, upload: &Submission, lab: Lab) -> Option<Conten
         return Some(Contents::NoSolution);
     }
     let files = lab.files().iter().zip(texts).collect();
-    Some(Contents::Solution(Solution { lab, files }))
+    Some(Contents::Solution {
+        solution: Solution { lab, files },
+        folder: None,
+    })
 }
 
 /// Returns the file that lists the texts of the upload's source files, in the lab's order.

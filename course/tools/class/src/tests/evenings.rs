@@ -189,7 +189,7 @@ impl GradingSession<'_> {
         for position in 0..2 {
             self.class.write("results/given-grades.json", "{}");
             let mut lines = Vec::from_iter(saved[0].lines());
-            lines.retain(|line| !line.ends_with('"'));
+            lines.retain(|line| !line.ends_with("\","));
             self.class.write_corrections(lines.join("\n"));
             sabotage::POSITION.set(Some(position + self.seed as usize));
             let (output, _) = self.run(&[]);

@@ -115,8 +115,8 @@ fn an_extension_that_the_new_deadline_has_passed_changes_nothing() {
 }
 
 #[test]
-fn newer_code_that_the_grader_cannot_use_gets_a_note() {
-    for (name, has_note) in [
+fn newer_code_that_the_grader_cannot_read_raises_a_question() {
+    for (name, is_question) in [
         ("lab.rar", true),
         ("lab2-handin.tar", true),
         ("a.pdf", false),
@@ -127,11 +127,11 @@ fn newer_code_that_the_grader_cannot_use_gets_a_note() {
             class.run(&["--attempt", rule]).unwrap();
             fs::remove_file(class.path("handins").join(ON_TIME_FILE)).unwrap();
             class.submit(&format!("bellanna_1_101_{name}"), 9);
-            assert_eq!(
-                class.run(&[]).unwrap().contains("was not tested"),
-                has_note,
-                "{name} {rule}"
-            );
+            if is_question {
+                class.run_expecting_question(&[], "but cannot be read");
+                class.append_correction(&[("file", ON_TIME_FILE), ("counts", "yes")]);
+            }
+            class.run_expecting_points(&[], &["5", ""]);
         }
     }
     let class = TestClass::with_files(TWO_STUDENT_ROSTER, &["abell/raft.rs", "final.7z"]);

@@ -295,3 +295,36 @@ fn the_assignments_title_selects_a_new_column() {
     class.run(&["--column", "Lab 2A"]).unwrap();
     assert_eq!(class.read_result("grades.csv"), "Name,Lab 2A\nanna,0\n");
 }
+
+#[test]
+fn other_points_leave_the_bonus_tests_extra_credit_unless_they_are_required() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    for file in ["raft.rs", "server.rs", "client.rs", "common.rs"] {
+        class.submit(&format!("abell/{file}"), 1);
+    }
+    let run = |option| {
+        class
+            .run_exactly(&[
+                "--out",
+                "@results",
+                "--roster",
+                "@roster.csv",
+                "--full-marks",
+                "10",
+                "--",
+                option,
+            ])
+            .unwrap()
+    };
+    let output = run("--points=8,8,8,8,2,3,3,8,8,8,9,9,9,9,0");
+    assert_contains(&output, "\n  10 restarts one client (8 points)\n");
+    assert_contains(
+        &class.read_result("Anna Bell.txt"),
+        "56 points are worth 10",
+    );
+    assert!(!run("--require-bonus").contains("still extra credit"));
+    assert_contains(
+        &class.read_result("Anna Bell.txt"),
+        "100 points are worth 10",
+    );
+}

@@ -1,8 +1,8 @@
 //! Tests for reading submissions in all the forms that students upload.
 
-use super::{Submission, find_unused_code, read_submission};
+use super::{RejectionKind, Submission, WorkspaceRule, find_unused_code, read_submission};
 use handin::{MAX_FILE_BYTES, inline_modules};
-use lab::{Lab, STUDENT_FILES, StudentFile};
+use lab::{Lab, LabPart, STUDENT_FILES, StudentFile};
 use std::fs;
 use std::io::{Cursor, Write};
 use std::path::Path;
@@ -454,8 +454,7 @@ fn grades_the_outer_of_two_nested_workspaces() {
     let zip = zip_files(&[("raft/src/raft.rs", "1"), ("old/raft/src/raft.rs", "2")]);
     let submission = read_submission_from_bytes(&zip, Lab::Two).unwrap();
     assert_eq!(submission.solution.files[0].1, "1");
-    let remark =
-        "grading \"raft/src/raft.rs\" instead of the more deeply nested \"old/raft/src/raft.rs\"";
+    let remark = "grading the workspace in \".\", one of 2 in the submission";
     assert_eq!(submission.remarks, [remark]);
 }
 
@@ -466,6 +465,97 @@ fn rejects_two_sibling_workspaces_unless_they_are_identical() {
     assert!(message.contains("two different versions"), "{message}");
     let identical = zip_files(&[("a/raft/src/raft.rs", "1"), ("b/raft/src/raft.rs", "1")]);
     assert!(read_submission_from_bytes(&identical, Lab::Two).is_ok());
+}
+
+/// Returns the folder that is graded for `part`, or the folders in doubt. In `layout`, a folder is
+/// followed by `=` and a letter for the text of each file. `s` is starter code, and `-` is no file.
+fn choose_workspace(layout: &str, part: &str, folder: Option<&str>) -> String {
+    let starter = STUDENT_FILES
+        .iter()
+        .map(|file| (format!("course/starter/{}", file.name), "s"));
+    let lab_workspace = temp_dir_with_files(&Vec::from_iter(starter));
+    let part: LabPart = part.parse().unwrap();
+    let rule = WorkspaceRule {
+        folder: folder.map(String::from),
+        part: Some(part),
+        lab_workspace: Some(lab_workspace.path().into()),
+    };
+    let mut files = Vec::new();
+    for (root, letters) in layout.split(' ').filter_map(|copy| copy.split_once('=')) {
+        for (file, letter) in STUDENT_FILES.iter().zip(letters.chars()) {
+            if letter != '-' {
+                files.push((format!("{root}/{}", file.path), letter.to_string()));
+            }
+        }
+    }
+    let choose = |dir: TempDir| match rule
+        .read_submission(&[dir.path().into()], part.lab())
+        .unwrap()
+    {
+        Ok(found) => {
+            let folder = found.folder.unwrap();
+            for (file, text) in found.submission.solution.files {
+                assert!(files.contains(&(format!("{folder}/{}", file.path), text)));
+            }
+            folder
+        }
+        Err(rejection) => match rejection.kind {
+            RejectionKind::SeveralWorkspaces(folders) => folders.join(" or "),
+            kind => format!("{kind:?}"),
+        },
+    };
+    let choice = choose(temp_dir_with_files(&files));
+    assert_eq!(
+        choose(temp_dir_with_files(&[("a.zip", zip_files(&files))])),
+        choice
+    );
+    choice
+}
+
+#[test]
+fn one_rule_chooses_among_workspaces() {
+    for (layout, part, expected) in [
+        ("lab2=asss lab3=ssss", "2C", "lab2"),
+        ("lab2=asss lab3=bbbb", "2C", "lab2"),
+        ("lab2=ssss lab3=bbbb", "2C", "lab3"),
+        ("lab2=aaaa lab3=bsss", "3A", "lab2"),
+        ("lab2=aaaa Lab_03=bbbb", "3A", "Lab_03"),
+        ("lab2=asss lab3=ssss", "3A", "lab3"),
+        ("p1=asss p2=bbbb", "3A", "p2"),
+        ("p1=asss p2=bbbb", "2", "p1 or p2"),
+        ("lab3/a=aaaa lab3/lab3=bbbb", "3A", "lab3/lab3"),
+        ("lab2-raft=asss lab3-kv=bbbb", "2", "lab2-raft"),
+        ("final=aaaa lab3-old=bbbb", "3A", "final or lab3-old"),
+        ("lab2a=asss lab2b=bsss", "2B", "lab2b"),
+        ("lab2=asss lab3=bbbb old/lab3=cccc", "3A", "lab3"),
+        (".=asss work=bbbb", "3A", "work"),
+        (".=aaaa lab3=bbbb", "3A", "."),
+        (".=a--- lab3=bbbb", "3A", "lab3"),
+        ("a=-b-- b=bbbb", "3A", "b"),
+        ("lab2=asss lab3=-bbb", "3A", "Unreadable"),
+    ] {
+        assert_eq!(choose_workspace(layout, part, None), expected, "{layout}");
+    }
+}
+
+#[test]
+fn the_instructors_folder_wins_if_it_has_a_workspace() {
+    let layout = "me/lab2=asss me/p1=bsss me/p11=ssss";
+    for (folder, expected) in [("./P1/", "me/p1"), ("p11", "me/p11"), ("p", "me/lab2")] {
+        assert_eq!(choose_workspace(layout, "2", Some(folder)), expected);
+    }
+}
+
+#[test]
+fn workspaces_may_be_flattened_or_differ_only_in_a_module() {
+    let zip = zip_files(&[
+        ("lab3/raft.rs", "mod log;"),
+        ("lab3/log.rs", "struct Three;"),
+        ("lab2/raft.rs", "mod log;"),
+        ("lab2/log.rs", "struct Two;"),
+    ]);
+    let submission = read_submission_from_bytes(&zip, Lab::Two).unwrap();
+    assert!(submission.solution.files[0].1.contains("Two"));
 }
 
 #[test]

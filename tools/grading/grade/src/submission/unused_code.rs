@@ -3,6 +3,7 @@
 
 use super::entries::Entry;
 use super::file_names::{is_archive, is_hidden_or_backup, is_source_file};
+use super::workspaces::WorkspaceRule;
 use super::{MAX_ARCHIVE_NESTING_DEPTH, find_solution, list_entries};
 use anyhow::Result;
 use lab::{Lab, STUDENT_FILES};
@@ -29,15 +30,22 @@ const PROVIDED_NAMES: [&str; 10] = [
 /// # Errors
 /// Fails if a path cannot be read from disk.
 pub fn find_unused_code(paths: &[PathBuf], lab: Lab) -> Result<Vec<String>> {
-    let entries = list_entries(paths)?;
-    let mut used_files = Vec::new();
-    if let Ok(found) = find_solution(&entries, paths, lab) {
-        used_files = found.used_files;
-        // `make handin` packs the files with their modules inlined.
-        let inlined = found.submission.solution.files.into_iter();
-        used_files.extend(inlined.map(|(_, text)| text.into_bytes()));
+    WorkspaceRule::default().find_unused_code(paths, lab)
+}
+
+impl WorkspaceRule {
+    /// Like [`find_unused_code`], but follows this rule.
+    pub fn find_unused_code(&self, paths: &[PathBuf], lab: Lab) -> Result<Vec<String>> {
+        let entries = list_entries(paths)?;
+        let mut used_files = Vec::new();
+        if let Ok(found) = find_solution(&entries, paths, lab, self) {
+            used_files = found.known_files;
+            // `make handin` packs the files with their modules inlined.
+            let inlined = found.submission.solution.files.into_iter();
+            used_files.extend(inlined.map(|(_, text)| text.into_bytes()));
+        }
+        Ok(search(&entries, &used_files, lab, 0))
     }
-    Ok(search(&entries, &used_files, lab, 0))
 }
 
 /// Searches `entries`, which are inside `depth` archives.

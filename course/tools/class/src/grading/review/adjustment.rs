@@ -41,6 +41,7 @@ impl GradeReview<'_> {
         let given = self.given;
         let record = self.record;
         let is_for_new_solution = given.has_new_solution(record)
+            && !given.has_chosen_workspace_in_old_upload(record)
             && given.new_corrections(record).contains(&Column::Adjustment);
         // An adjustment that repeats Autolab's tweak adds nothing.
         if is_for_new_solution || record.adjustment().is_none() {

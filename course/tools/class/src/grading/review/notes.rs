@@ -24,9 +24,18 @@ impl GradeReview<'_> {
                 self.describe_unusual_upload(graded),
                 self.find_unused_code(graded),
                 self.find_missing_upload(),
+                self.find_missing_folder(graded),
             ]);
         }
         notes.into_iter().flatten().collect()
+    }
+
+    fn find_missing_folder(&self, graded: &Attempt) -> Option<String> {
+        let rule = &graded.submission.workspace_rule;
+        let named = rule.folder.as_ref()?;
+        let folder = graded.contents(self.lab).graded_folder()?;
+        rule.is_outside_named_folder(folder.as_ref())
+            .then(|| format!("no workspace is in {named:?}, so {folder:?} was graded"))
     }
 
     fn find_locked_grade(&self) -> Option<String> {

@@ -54,7 +54,7 @@ impl GradeReview<'_> {
     }
 
     /// Returns the other uploads that could earn more, and that no rule or correction excludes.
-    fn list_rivals(&self) -> Vec<&Attempt> {
+    pub(super) fn list_rivals(&self) -> Vec<&Attempt> {
         let mut rivals = Vec::from_iter(&self.record.attempts);
         rivals.retain(|other| {
             !is_withdrawn(other) && self.could_beat(other, self.unadjusted_points())
@@ -67,7 +67,7 @@ impl GradeReview<'_> {
         rivals
     }
 
-    fn could_beat(&self, attempt: &Attempt, points: f64) -> bool {
+    pub(super) fn could_beat(&self, attempt: &Attempt, points: f64) -> bool {
         is_more(self.after_penalty(self.max_points(), attempt), points)
     }
 
@@ -208,8 +208,7 @@ impl GradeReview<'_> {
                 && !is_withdrawn(newer)
                 && newer.decision != Decision::StaffCommit
                 && !policy.is_too_late(newer.late_finding.lateness)
-                && (*newer.contents(lab) != Contents::NoSolution
-                    || !newer.unused_code(lab).is_empty())
+                && (!newer.contents(lab).is_rejected() || !newer.unused_code(lab).is_empty())
                 && !is_repeat(newer, older)
         };
         let mut attempts = self.record.attempts.iter();

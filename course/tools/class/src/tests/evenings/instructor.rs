@@ -170,7 +170,7 @@ impl Instructor {
                     let days = upload.unwrap().days_late().to_string();
                     class.append_correction(&[("file", file), ("days late", &days)]);
                 }
-                [name, _, _, "", _, "", .., confirmed] if !confirmed.is_empty() => {
+                [name, _, _, "", _, "", .., confirmed, _] if !confirmed.is_empty() => {
                     class.confirm(name, confirmed);
                 }
                 [name, _, _, "", _, adjustment, ..] => {

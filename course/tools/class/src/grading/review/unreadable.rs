@@ -1,0 +1,77 @@
+//! Checks that a grade does not pass over an upload whose solution the grader could not read.
+
+use super::GradeReview;
+use crate::ledger::attempt::{Attempt, Decision};
+use crate::ledger::attempt_rule::AttemptRule;
+use crate::ledger::doubt::{Doubt, Reading};
+use crate::model::submission::Contents;
+
+impl GradeReview<'_> {
+    pub(super) fn check_unreadable_uploads(&self) -> Result<(), Doubt> {
+        let Some(graded) = self.record.graded_attempt() else {
+            return Ok(());
+        };
+        self.check_folder_is_known(graded)?;
+        for other in &self.record.attempts {
+            if self.would_replace(other, graded)
+                && let Contents::Unreadable(rejection) = other.contents(self.lab)
+            {
+                self.check_folder_is_known(other)?;
+                let fact = format!(
+                    "{} is newer than {}, but cannot be read. {}",
+                    other.file, graded.file, rejection.message
+                );
+                let mut doubt = Doubt::about_which_counts(fact, [graded, other]);
+                doubt.lacks_upload = true;
+                return Err(
+                    doubt.with_advice("To have it graded, replace it with a repaired copy.")
+                );
+            }
+        }
+        self.list_rivals()
+            .into_iter()
+            .try_for_each(|other| self.check_folder_is_known(other))
+    }
+
+    /// Returns whether `other` is newer than `graded`, and might count if it had a solution.
+    fn would_replace(&self, other: &Attempt, graded: &Attempt) -> bool {
+        let lateness = other.late_finding.lateness;
+        let is_eligible = matches!(other.decision, Decision::Unreadable | Decision::Superseded)
+            && other.is_newer_than(graded)
+            && !self.policy.is_too_late(lateness);
+        let choice = graded.verdict.as_ref().filter(|one| !one.is_implied);
+        let was_passed_over = choice.is_some_and(|choice| {
+            other.submission.identity.first_run <= choice.file.written_after_run
+        });
+        let is_allowed_by_rule = match self.record.rule {
+            Some(AttemptRule::Best) => self.could_beat(other, self.unadjusted_points()),
+            Some(AttemptRule::OnTime) if lateness.is_late() => {
+                graded.late_finding.lateness.is_late() || !self.tests.passes_first_test
+            }
+            _ => true,
+        };
+        is_eligible && !was_passed_over && is_allowed_by_rule
+    }
+
+    fn check_folder_is_known(&self, attempt: &Attempt) -> Result<(), Doubt> {
+        let folders = attempt.contents(self.lab).folders_in_doubt();
+        if folders.is_empty() {
+            return Ok(());
+        }
+        let fact = format!(
+            "{} has several workspaces with different solutions",
+            attempt.file
+        );
+        let choose = |folder| {
+            self.reading(&format!("the one in {folder:?} counts"))
+                .with_cell("folder", folder)
+        };
+        let mut readings = Vec::from_iter(folders.iter().map(choose));
+        // The student's other uploads may need the folder that is already named.
+        if self.record.corrections.folder.is_some() {
+            readings.push(Reading::discarding(attempt));
+        }
+        let advice = "To decide for the whole class, pass --solution-folder NAME after `--`.";
+        Err(Doubt::new(fact, readings).with_advice(advice))
+    }
+}
