@@ -63,10 +63,12 @@ fn read_test_names(workspace: &Path, package: &str) -> Result<BTreeSet<String>> 
         let name = entry?.file_name().to_string_lossy().into_owned();
         if name.ends_with(".rs") && !name.starts_with('.') {
             let tokens = read_crate(workspace, &format!("{package}/tests/{name}"))?;
-            let functions = tokens
-                .windows(2)
-                .filter(|pair| pair[0] == "fn" && pair[1].starts_with("test_"));
-            names.extend(functions.map(|pair| pair[1].clone()));
+            for words in tokens.windows(4) {
+                // A function with parameters is a helper.
+                if words[0] == "fn" && words[1].starts_with("test_") && words[3] == ")" {
+                    names.insert(words[1].clone());
+                }
+            }
         }
     }
     Ok(names)
