@@ -12,6 +12,7 @@ const USUAL_CAUSE: &str =
 
 /// Sets up cargo's `home` in the cache, and returns a note if the sandbox cannot read it there.
 pub fn describe_unreadable_cache(home: &Path, toolchain: &Toolchain) -> Result<Option<String>> {
+    let home = &std::path::absolute(home)?;
     cargo_home::create_or_update(home, &toolchain.binary_path("cargo"))?;
     let config_file = home.join(cargo_home::CONFIG_FILE_NAME);
     Ok(is_denied_despite_rule(home, &config_file).then(|| {
