@@ -5,6 +5,7 @@ use super::raft_model::{InjectedBug, run_model};
 use super::wire_formats::{
     EncodedRpc, FIELD_TO_RENAME, FORMATS, PLACEHOLDER_FIELD_NAME, WireFormat, encode,
 };
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::decode::{appended_entries, decode_rpcs};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -468,11 +469,12 @@ fn appended_entries_goes_by_names() {
 #[test]
 fn term_that_always_equals_the_senders_number_is_still_found() {
     let truth = recording_from_script(
-        "4 state 1 1 leader; 5 1>0 append 1 0/0 yes; 14 state 2 2 leader; 15 2>0 append 2 0/0 yes",
+        "1 1>0 vote 1 0/0 yes; 4 state 1 1 leader; 5 1>0 append 1 0/0 yes; \
+         14 state 2 2 leader; 15 2>0 append 2 0/0 yes",
     );
     let read = encode_and_decode(&truth, FORMATS[6].1);
     assert_eq!(
-        (read.rpcs[1].kind, read.rpcs[1].term),
+        (read.rpcs[2].kind, read.rpcs[2].term),
         (RpcKind::Append, Some(2))
     );
 }
@@ -603,7 +605,7 @@ fn an_extra_rpc_is_ignored_only_if_it_forwards_a_command() {
                 encode("Raft.Propose", &args, &reply)
             }
         };
-        encode_and_decode(&truth, format).is_raft_complete
+        encode_and_decode(&truth, format).covers(Source::RaftRpcs, TEST_START)
     };
     assert!(is_checked(b"put", None, None));
     // The bytes, the number in the request, or the one in the reply could be a term.
@@ -645,7 +647,7 @@ fn an_unknown_rpc_does_not_hide_a_double_vote_among_named_rpcs() {
         })
     };
     let named = decode("Raft.RequestVote");
-    assert!(!named.is_raft_complete && named.can_prove_violations);
+    assert!(!named.covers(Source::RaftRpcs, TEST_START) && named.can_prove_violations);
     assert!(first_safety_violation(&CheckerInput::new(&Analysis::new(&named))).is_some());
     // This could be a Pre-Vote, which a server may grant to several candidates.
     let inferred = decode("Raft.AskVote");
@@ -672,6 +674,63 @@ fn a_reply_that_reports_index_0_confirms_no_entry() {
         encode_append(rpc, b"put", &reply)
     });
     assert_eq!(read.rpcs[0].confirmed_index(), Some(0));
+}
+
+#[test]
+fn an_index_in_a_reply_limits_what_it_confirms_whatever_its_name() {
+    let truth = recording_from_script("1 0>1 append 2 0/0 [2,2,2,2,2] yes");
+    macro_rules! assert_limits {
+        ($name:ident) => {{
+            #[derive(Serialize, Deserialize)]
+            struct Reply {
+                term: u64,
+                success: bool,
+                $name: Option<u64>,
+            }
+            let reply = Reply {
+                term: 2,
+                success: true,
+                $name: Some(3),
+            };
+            let read = encode_and_decode(&truth, |rpc| encode_with_reply(rpc, &reply));
+            assert!(
+                read.rpcs[0].confirmed_index().unwrap() <= 3,
+                stringify!($name)
+            );
+        }};
+    }
+    assert_limits!(match_index);
+    assert_limits!(commit_index);
+    assert_limits!(term_end_index);
+    assert_limits!(result);
+}
+
+#[test]
+fn a_type_that_candidates_or_followers_send_is_not_append_entries() {
+    #[derive(Serialize, Deserialize)]
+    struct Message {
+        term: u64,
+        entries: Vec<(u64, String)>,
+    }
+    let led = "4 state 0 7 leader; 5 0>1 append 7 0/0 yes; 5 0>2 append 7 0/0 yes";
+    for (others, expected) in [
+        ("1 0>1 vote 7 0/0 yes", RpcKind::Append),
+        ("1 0>1 append 7 0/0 yes", RpcKind::Unknown),
+        (
+            "1 0>1 vote 7 0/0 yes; 8 1>0 append 7 0/0 yes; 8 2>0 append 7 0/0 yes",
+            RpcKind::Unknown,
+        ),
+    ] {
+        let truth = recording_from_script(&format!("{others}; {led}"));
+        let read = encode_and_decode(&truth, |rpc| match rpc.kind {
+            RpcKind::Vote => FORMATS[0].1(rpc),
+            _ => {
+                let entries = vec![(7, format!("for {}", rpc.to))];
+                encode("Raft.Step", &Message { term: 7, entries }, &())
+            }
+        });
+        assert_eq!(read.rpcs[1].kind, expected, "{others}");
+    }
 }
 
 #[test]

@@ -80,7 +80,7 @@ fn obscure_fields(seed: u64, mut recording: Recording) -> Recording {
     }
     Recording {
         end: recording.end,
-        ..Recording::new(recording.servers, recording.rpcs, recording.is_complete)
+        ..Recording::new(recording.servers, recording.rpcs, true)
     }
 }
 

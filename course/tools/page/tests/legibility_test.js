@@ -86,7 +86,8 @@ function testCrowdedReportFitsInTheWindow() {
   const source = document.cloneNode(true);
   const data = JSON.parse(textIn("data"));
   const evidence = Array.from({ length: 15 }, () => `  ${"evidence ".repeat(10)}`);
-  data.message = ["failed", "Why: a bug.", ...evidence, "  help: the last line"].join("\n");
+  data.message = "failed";
+  data.diagnosis = { summary: "a bug.", body: [...evidence, "  help: the last line"].join("\n") };
   const servers = () => data.lanes.filter((lane) => lane.kind === "server");
   while (servers().length < MAX_TEST_SERVERS) {
     const last = servers().pop();

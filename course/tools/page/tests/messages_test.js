@@ -47,7 +47,13 @@ async function testFailingOperationsRpcs() {
   check("its arguments are shown", sectionsHave('GetArgs { key: "k", attempt: 2 }'));
   const trace = textIn("event-history");
   check("the trace names the operation", trace.includes(`Trace of client 7's get("k")`));
-  check("the trace names the server", /server 0 .*: .*replied/.test(trace));
+  const rows = [...document.querySelectorAll("#event-list tr")];
+  const cells = rows.map((row) => Array.from(row.cells, (cell) => cell.textContent));
+  check("the trace is a table", cells[0].join() === "time,server,role,start(),outcome");
+  check(
+    "the trace names the server",
+    cells.some(([, server, , , outcome]) => server === "0" && outcome?.includes("replied")),
+  );
   check("the trace has its notes", trace.includes("when it replied, server 0 had"));
 }
 

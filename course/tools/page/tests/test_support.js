@@ -15,7 +15,7 @@ const firstItemOfKind = (laneName, kind) =>
 const requestItem = (rpc) => report.messageItem(requestKey(rpc));
 const replyItem = (rpc) => report.messageItem(replyKey(rpc));
 const viewDuration = () => view.to - view.from;
-const eventButtons = () => [...document.querySelectorAll("#event-history li button")];
+const eventButtons = () => [...document.querySelectorAll("#event-list button")];
 
 // Whether the upper or the lower part of the details pane contains a text.
 const summaryHas = (text) => textIn("details-summary").includes(text);

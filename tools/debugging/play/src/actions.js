@@ -60,8 +60,8 @@ function serverActions(server) {
 
 // Returns the words with which a step finds a message. See `MessageTarget` in steps.rs.
 function messageTarget({ key, rpc }) {
-  const { requestNames, firstId } = report.data.messages;
-  if (requestNames.length === 0) return `rpc ${firstId + rpc}`;
+  const { requestNames, firstId, ids } = report.data.messages;
+  if (requestNames.length === 0) return `rpc ${ids[rpc] ?? firstId + rpc}`;
   const { from, to, endpoints } = report.rpcs;
   const serverNames = serverLanes().map((lane) => lane.name);
   // All clients count as one sender.

@@ -1,6 +1,7 @@
 //! Writes a test's log file and failure report, and removes old ones.
 
 use crate::analysis::inference::Analysis;
+use crate::failure::Failure;
 use crate::log_file::format_log_file;
 use crate::page;
 use crate::report_input::ReportInput;
@@ -43,17 +44,21 @@ impl fmt::Display for Artifacts {
 
 /// Writes the log file and the failure report of the current test.
 pub fn write_artifacts(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Artifacts {
-    write_artifacts_of_run(analysis, input, None)
+    let failure = input
+        .has_failed
+        .then(|| Failure::from_message(input.message));
+    write_artifacts_of_run(analysis, input, failure.as_ref(), None)
 }
 
-/// Like [`write_artifacts`]. If a test is repeated in real time, `run_number` keeps the files of
-/// its runs apart.
+/// Like [`write_artifacts`], with the `failure` that the input's message displays. If a test is
+/// repeated in real time, `run_number` keeps the files of its runs apart.
 pub fn write_artifacts_of_run(
     analysis: &Analysis<'_>,
     input: &ReportInput<'_>,
+    failure: Option<&Failure>,
     run_number: Option<u64>,
 ) -> Artifacts {
-    match try_write_artifacts(analysis, input, run_number) {
+    match try_write_artifacts(analysis, input, failure, run_number) {
         Ok(artifacts) => artifacts,
         Err(error) => Artifacts::NotDrawn {
             why: format!("{error:#}"),
@@ -64,6 +69,7 @@ pub fn write_artifacts_of_run(
 fn try_write_artifacts(
     analysis: &Analysis<'_>,
     input: &ReportInput<'_>,
+    failure: Option<&Failure>,
     run_number: Option<u64>,
 ) -> Result<Artifacts> {
     let dir = match input.run.and_then(|run| run.folder.clone()) {
@@ -99,7 +105,7 @@ fn try_write_artifacts(
     let log = record::recorded_log();
     Ok(Artifacts::Drawn {
         log: write("log", format_log_file(analysis, input, &log))?,
-        picture: write("html", page::render_html(analysis, input, &log))?,
+        picture: write("html", page::render_html(analysis, input, failure, &log))?,
     })
 }
 

@@ -134,6 +134,9 @@ impl Failure {
         if self.diagnosis.is_none() && history.suspects_service {
             self.hint = SUSPECTED_SERVICE_HINT.to_string();
         }
+        if let Some(note) = &history.audit_note {
+            self.notes = join_parts(&[&self.notes, &wrap_line("  note: ", note)]);
+        }
         for summary in &history.also_seen {
             self.notes = join_parts(&[&self.notes, &wrap_line(ALSO_SEEN_PREFIX, summary)]);
         }

@@ -19,6 +19,7 @@ mod progress;
 mod saved_snapshots;
 mod server_log;
 
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
@@ -38,6 +39,8 @@ pub(crate) struct ReplayedLogs<'a> {
     /// The term and the command of each distinct entry, indexed by [`EntryId`]. An unknown term is
     /// `None`, and an unknown command is empty.
     pub(crate) entries: Vec<(Option<u64>, &'a str)>,
+    /// The entries that have appeared at each log index.
+    pub(crate) ids_by_index: HashMap<u64, Vec<EntryId>>,
     /// The changes to the logs, in chronological order.
     pub(crate) changes: Vec<LogChange>,
     /// The changes to the leaders' views of their followers, in chronological order.
@@ -94,6 +97,7 @@ pub(crate) fn replay_logs<'a>(
     }
     ReplayedLogs {
         entries: replay.entry_table.entries,
+        ids_by_index: replay.entry_table.ids_by_index,
         changes: replay.changes,
         progress: replay.progress.changes,
         warnings,
@@ -120,7 +124,7 @@ fn replay_events<'a>(
         indexes_are_usable: analysis.indexes_match_tests(),
         starts_are_recorded: cluster.marks.iter().any(|event| !event.is_applied()),
         changes: Vec::new(),
-        has_unclear_snapshots: cluster.snapshot_saves.dropped() > 0,
+        has_unclear_snapshots: !analysis.covers(Source::Snapshots, TEST_START),
     };
     let snapshot_rpcs = possible_snapshot_rpcs(analysis);
     let saves = cluster.snapshot_saves.iter();

@@ -5,6 +5,7 @@
 //! [`rpc_table`] defines the other. All times in them are microseconds since the test began.
 
 mod connectivity;
+mod entry_operations;
 mod lanes;
 mod rpc_table;
 mod script;
@@ -13,6 +14,7 @@ use crate::analysis::inference::Analysis;
 use crate::event_history::event::{Anchor, Event};
 use crate::event_history::trace_table::TraceTable;
 use crate::explain::client_requests;
+use crate::failure::Failure;
 use crate::log_replay::{EncodedCommands, LogChange, ProgressChange, replay_logs};
 use crate::report_input::ReportInput;
 use crate::simulated_run::SimulatedRun;
@@ -31,6 +33,7 @@ const MAX_LOG_LINES: usize = 30_000;
 pub(crate) fn render_html(
     analysis: &Analysis<'_>,
     input: &ReportInput<'_>,
+    failure: Option<&Failure>,
     log: &LogBuffer,
 ) -> String {
     let saved_run = input.run.map(with_saved_steps);
@@ -54,7 +57,7 @@ pub(crate) fn render_html(
     });
 
     // Escape "<", because a string that contains "</script>" would end the JSON's script element.
-    let data = report_json(analysis, input, &lanes, &rpc_table, &remarks)
+    let data = report_json(analysis, input, failure, &lanes, &rpc_table, &remarks)
         .to_string()
         .replace('<', "\\u003c");
     let title = match input.run {
@@ -135,6 +138,7 @@ fn log_lines_around(log: &LogBuffer, time: Duration) -> Range<usize> {
 fn report_json(
     analysis: &Analysis<'_>,
     input: &ReportInput<'_>,
+    failure: Option<&Failure>,
     lanes: &[Lane],
     rpc_table: &RpcTable,
     remarks: &[String],
@@ -155,6 +159,14 @@ fn report_json(
     let trace_events = trace.map(TraceTable::to_events);
     let events = trace_events.as_ref().unwrap_or(&input.story.events);
     let diagnosis = input.story.diagnosis.as_ref();
+    let message = match failure {
+        Some(failure) => Failure {
+            diagnosis: None,
+            ..failure.clone()
+        }
+        .to_string(),
+        None => input.message.to_string(),
+    };
     let counterexamples = &analysis.servers.findings;
     let commands = record::with_rpcs(|rpcs, _| EncodedCommands::new(analysis, rpcs));
     let logs = replay_logs(analysis, &commands);
@@ -172,7 +184,9 @@ fn report_json(
         "missedSteps": missed_steps,
         "description": analysis.test.title,
         "failed": input.has_failed,
-        "message": input.message.trim(),
+        // The summary and the body of the diagnosis, or null. "message" has everything else.
+        "diagnosis": failure.and_then(|failure| failure.diagnosis.as_ref()),
+        "message": message.trim(),
         // Null if the test ran in real time.
         "simulation": simulation,
         "end": to_micros(analysis.end),
@@ -181,8 +195,12 @@ fn report_json(
         // The event history, and the number of events that it omits.
         "story": events.iter().map(event_json).collect::<Vec<Value>>(),
         "storyLeftOut": input.story.omitted_events,
-        // If "story" is the trace of an operation, its other lines. Otherwise null.
-        "trace": trace.map(|trace| json!({ "heading": trace.heading, "notes": trace.notes })),
+        // If "story" is the trace of an operation, its table. Otherwise null.
+        "trace": trace.map(|trace| json!({
+            "heading": trace.heading,
+            "rows": trace.cells(),
+            "notes": trace.notes,
+        })),
         // The index in "story" of the event that the diagnosis points to, or null. The recording
         // shows that this event broke "rule", but not that the test would have passed without it.
         "cause": events.iter().position(|event| event.is_cause),
@@ -197,6 +215,8 @@ fn report_json(
         "entries": logs.entries,
         "logs": logs.changes.iter().map(LogChange::to_json).collect::<Vec<Value>>(),
         "unclear": logs.warnings,
+        // The ID of the client operation in each of "entries", or null. Null as a whole in Lab 2.
+        "entryOperations": entry_operations::find_entry_operations(analysis, &logs),
         // The changes to the leaders' nextIndex and matchIndex.
         "progress": logs.progress.iter().map(ProgressChange::to_json).collect::<Vec<Value>>(),
         // Whether a snapshot may cover committed entries that "logs" still shows.
@@ -296,6 +316,10 @@ fn collect_remarks(
         (
             record::with_rpcs(|rpcs, _| rpcs.dropped()),
             "RPCs from the start of the test were dropped.",
+        ),
+        (
+            record::with_rpcs(|rpcs, _| rpcs.omitted_repeats()),
+            "RPCs were left out, because each repeated one that was sent a moment earlier.",
         ),
         (
             analysis.servers.marks.dropped(),

@@ -52,7 +52,9 @@ pub fn format_operations() -> String {
 /// Returns a line with the numbers of operations and RPCs of a test that timed out, or nothing if
 /// no RPC was recorded.
 pub fn format_progress() -> String {
-    let rpcs = record::with_rpcs(|rpcs, _| rpcs.dropped() + rpcs.iter().count() as u64);
+    let rpcs = record::with_rpcs(|rpcs, _| {
+        rpcs.dropped() + rpcs.omitted_repeats() + rpcs.iter().count() as u64
+    });
     let (operations, last_return) = record::with_operations(|operations| {
         let last = operations.recently_ended().last();
         (operations.ended_count(), last.and_then(return_time))
@@ -124,11 +126,12 @@ fn select_events(history: &EventHistory) -> Vec<&Event> {
         return Vec::new();
     }
     let mut events = Vec::from_iter(&history.events);
-    let max_events = history.evidence().count() + MAX_EVENTS_IN_SHORT_LIST;
+    let max_events =
+        events.iter().filter(|event| event.is_required()).count() + MAX_EVENTS_IN_SHORT_LIST;
     while let Some(max_lines) = history.max_event_lines
         && (events.len() > max_events
             || format_events(history, &events).matches('\n').count() > max_lines)
-        && let Some(oldest) = events.iter().position(|event| !event.is_evidence)
+        && let Some(oldest) = events.iter().position(|event| !event.is_required())
     {
         events.remove(oldest);
     }

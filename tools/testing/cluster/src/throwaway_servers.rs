@@ -7,6 +7,7 @@ use crate::cluster::AnyCluster;
 use crate::disk_copies::DiskCopy;
 use crate::node_driver::{ErasedHandle, Incarnation, SaveHook, ServerInstance};
 use labrpc::{ClientEnd, Server};
+use record::AuditStage;
 use std::sync::Arc;
 
 /// A server that was started from a [`DiskCopy`] and is not part of the network. Dropping it kills
@@ -61,8 +62,14 @@ impl AnyCluster {
         peers: Vec<ClientEnd>,
     ) -> Option<ThrowawayServer<'_>> {
         let disk = self.driver.copy_disk(copy.disk.as_ref()?);
+        let set_stage = |stage| record::with_cluster_events(|events| events.audit = Some(stage));
+        set_stage(AuditStage::Starting {
+            server: copy.server,
+            persisted_at: copy.at,
+        });
         // The default incarnation has already ended, so the driver ignores what the server applies.
         let server = self.start_instance(copy.server, peers, disk, Incarnation::default());
+        set_stage(AuditStage::Running);
         Some(ThrowawayServer {
             cluster: self,
             server,

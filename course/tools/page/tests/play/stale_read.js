@@ -3,6 +3,7 @@
 
 await askDriver("screenshot", "stale-read");
 assert(textOf("#message").includes("Why: stale read"), "the diagnosis");
+assert(textOf("#cluster-caption").startsWith("✗ Stale read."), "the headline");
 
 const files = Array.from(textOf("#message").matchAll(/ \((\w+)\.rs:\d+\)/g), (match) => match[1]);
 const isStudentFile = (name) => ["raft", "server", "client", "common"].includes(name);
@@ -14,7 +15,7 @@ function isOnScreen(element) {
 }
 assertEqual(selectAll("#step-list li").map(isOnScreen), Array(5).fill(true), "visible steps:");
 assertEqual(selectAll("#event-history [aria-current]").map(isOnScreen), [true], "current event:");
-const events = document.querySelector("#event-history ol");
+const events = document.querySelector("#event-list");
 assert(events.clientHeight + 1 >= Math.min(events.scrollHeight, innerHeight / 3), "enough room");
 const aside = document.querySelector("aside");
 assert(aside.scrollHeight <= aside.clientHeight + 1, "nothing below the fold");

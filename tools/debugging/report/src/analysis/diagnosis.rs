@@ -32,7 +32,7 @@ pub struct Diagnosis {
     /// The lines that the deprecated [`event`](Self::event) added.
     supplied_lines: Vec<String>,
     /// Facts that have no particular time.
-    notes: Vec<String>,
+    pub(crate) notes: Vec<String>,
     /// The rule that was violated. It is the same for all solutions with this bug.
     pub(crate) rule: &'static str,
     /// The help lines, which tell the student what to check. They name only causes that fit the

@@ -3,6 +3,7 @@
 //! The hunt's persistence audit compares these promises with the persisted state. Only the `judge`
 //! crate uses this module. Its tests run as part of `report`.
 
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::safety::log_evidence::{CheckerInput, PrefixProofKind, RequiredEntry};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
@@ -133,7 +134,7 @@ pub(crate) fn promises_per_save(analysis: &CheckerInput<'_, '_>, saves: &[Save])
     for save in &saves[result.len()..] {
         result.push(trackers[save.server].current_promises());
     }
-    if !analysis.is_raft_complete {
+    if !analysis.covers(Source::RaftRpcs, TEST_START) {
         for promises in &mut result {
             promises.vote = None;
             promises.entry = None;
@@ -358,7 +359,7 @@ mod tests {
     fn only_terms_are_promised_if_an_rpc_is_unknown() {
         let script = "10 0>1 vote 3 0/0 yes; 20 0>1 append 3 0/0 [3] yes";
         let mut recording = recording_from_script(script);
-        recording.is_raft_complete = false;
+        recording.coverage.add_gap(Source::RaftRpcs, Duration::MAX);
         let analysis = Analysis::new(&recording);
         let save = Save {
             server: 1,

@@ -1,5 +1,7 @@
 //! Defines [`Analysis`], which combines a recording with everything that is inferred from it.
 
+use super::coverage::{Source, TEST_START};
+use super::decode::{command_hash, command_hash_of_label};
 use super::facts::{Fact, collect_facts};
 use super::raft_rpc::RaftRpc;
 use super::recording::Recording;
@@ -31,6 +33,7 @@ pub struct Analysis<'a> {
     pub(crate) leader_logs: VecMap<(u64, usize), AdvertisedLog<'a>>,
     server_events: OnceCell<Vec<ServerEvent<'a>>>,
     role_changes: OnceCell<Vec<RoleChange>>,
+    indexes_match_tests: OnceCell<bool>,
     first_fact_by_term: OnceCell<VecMap<(usize, usize, u64), Fact<'a>>>,
 }
 
@@ -51,18 +54,21 @@ impl<'a> Analysis<'a> {
             leader_logs: collect_leader_logs(recording),
             server_events: OnceCell::new(),
             role_changes: OnceCell::new(),
+            indexes_match_tests: OnceCell::new(),
             first_fact_by_term: OnceCell::new(),
         }
     }
 
     /// Returns the RPCs between servers, but only if none is missing or unrecognized.
     pub(crate) fn complete_rpcs(&self) -> Option<&'a [RaftRpc]> {
-        self.is_complete.then_some(&self.recording.rpcs)
+        self.covers(Source::Rpcs, TEST_START)
+            .then_some(&self.recording.rpcs)
     }
 
     /// Like [`complete_rpcs`](Self::complete_rpcs), but allows RPCs that only forward something.
     pub(crate) fn complete_raft_rpcs(&self) -> Option<&'a [RaftRpc]> {
-        self.is_raft_complete.then_some(&self.recording.rpcs)
+        self.covers(Source::RaftRpcs, TEST_START)
+            .then_some(&self.recording.rpcs)
     }
 
     /// Returns the term and role changes of all servers in chronological order.
@@ -106,14 +112,37 @@ impl<'a> Analysis<'a> {
     /// Whether the log indexes in RPCs are consistent with those that `start` returned to the test.
     /// They are not if, for example, a solution hides its blank entries from the service.
     pub(crate) fn indexes_match_tests(&self) -> bool {
-        self.servers.marks.iter().all(|event| match event.step {
-            CommandStage::Started(term) => self
-                .leader_logs
-                .get(&(term, event.server))
-                .and_then(|log| log.get(&event.index))
-                .is_none_or(|entry| entry.term == term),
-            CommandStage::Applied => true,
-        })
+        *self
+            .indexes_match_tests
+            .get_or_init(|| self.compare_indexes_with_tests())
+    }
+
+    fn compare_indexes_with_tests(&self) -> bool {
+        let mut started = Vec::new();
+        let mut has_other_command = false;
+        for event in self.servers.marks.iter() {
+            let CommandStage::Started(term) = event.step else {
+                continue;
+            };
+            let command = Some(command_hash_of_label(&event.command));
+            started.push(command);
+            let log = self.leader_logs.get(&(term, event.server));
+            let Some(advertised) = log.and_then(|log| log.get(&event.index)) else {
+                continue;
+            };
+            if advertised.term != term {
+                return false;
+            }
+            let sent = advertised.first_rpc.entry_at(event.index);
+            has_other_command |= sent.is_some_and(|entry| command_hash(entry) != command);
+        }
+        if !has_other_command {
+            return true;
+        }
+        // If no command is ever recognized, Raft may merely encode them in its own way.
+        started.sort_unstable();
+        let mut entries = distinct_leader_requests(self).flat_map(|rpc| rpc.entries.iter());
+        !entries.any(|entry| started.binary_search(&command_hash(entry)).is_ok())
     }
 
     /// Returns the log of the leader that sent `rpc`, as far as its RPCs in that term revealed it.

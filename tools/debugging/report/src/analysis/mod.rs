@@ -9,6 +9,7 @@
 pub(crate) mod checker;
 pub(crate) mod citation;
 pub(crate) mod client_request;
+pub(crate) mod coverage;
 pub(crate) mod decode;
 pub(crate) mod diagnosis;
 #[allow(dead_code, reason = "only the `judge` crate audits persisted states")]

@@ -32,6 +32,9 @@ pub(crate) struct RaftRpc {
     /// the receiver must have persisted anything that it accepted.
     pub(crate) receiver_incarnation: Option<usize>,
     pub(crate) kind: RpcKind,
+    /// Whether `kind` was inferred and says that the sender leads the term, although `get_state`
+    /// showed another leader.
+    pub(crate) contradicts_kind: bool,
     /// Whether the RPC forwards a client's request or a command, so that it is not one of Raft's.
     pub(crate) is_forwarded: bool,
     /// The number of values in the request if each is an integer or an empty `Option`.
@@ -167,6 +170,12 @@ impl RaftRpc {
     pub(crate) fn indexed_entries(&self) -> impl Iterator<Item = (u64, &SentEntry)> {
         let indexes = self.index.into_iter().flat_map(|previous| previous + 1..);
         indexes.zip(self.entries.iter())
+    }
+
+    /// Returns the entry with this log index, if the request carried it and it was recorded.
+    pub(crate) fn entry_at(&self, index: u64) -> Option<&SentEntry> {
+        let position = index.checked_sub(self.index? + 1)?;
+        self.entries.get(usize::try_from(position).ok()?)
     }
 
     /// Whether `entries` has every entry of the request.

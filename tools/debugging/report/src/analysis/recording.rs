@@ -1,10 +1,11 @@
 //! A snapshot of the data that the `record` crate collected during a test.
 
 use super::client_request::ClientRequest;
+use super::coverage::{Count, Coverage, Source, TEST_START};
 use super::decode::assumptions::{Assumption, Meaning};
 use super::decode::{DecodingGap, VoteReader, decode_rpcs};
 use super::incarnations::Incarnations;
-use super::raft_rpc::{RaftRpc, RpcKind};
+use super::raft_rpc::RaftRpc;
 use record::actions::Steps;
 use record::{ClusterEvents, Focus, HistoryEntry, RecordedRpcs, TestInfo};
 use std::time::Duration;
@@ -16,15 +17,10 @@ pub struct Recording {
     pub(crate) incarnations: Incarnations,
     /// The RPCs between servers, in the order in which they were sent.
     pub(crate) rpcs: Vec<RaftRpc>,
-    /// Whether `rpcs` has every RPC of the test, and the kind and term of each were recognized.
-    /// Checkers that argue from the absence of a message require this.
-    pub(crate) is_complete: bool,
-    /// Like `is_complete`, but `rpcs` may also have RPCs that forward a request or a command. They
-    /// cannot affect Raft's safety rules.
-    pub(crate) is_raft_complete: bool,
+    pub(crate) coverage: Coverage,
     /// Whether the recognized RPCs mean what they seem to, whatever the others are for. The safety
-    /// checkers may then fail a run. Those that argue from the absence of a message also require
-    /// `is_raft_complete`.
+    /// checkers may then fail a run. Those that argue from the absence of a message also ask
+    /// [`covers`](Self::covers).
     pub(crate) can_prove_violations: bool,
     /// The parts of the solution's RPCs that could not be decoded.
     pub(crate) gaps: Vec<DecodingGap>,
@@ -72,9 +68,10 @@ impl Recording {
         with_commands: bool,
     ) -> Recording {
         let decoded = decode_rpcs(recorded, &servers, with_commands);
-        let recording = Recording::new(servers, decoded.rpcs, decoded.has_all_rpcs);
+        let mut recording = Recording::new(servers, decoded.rpcs, decoded.has_all_rpcs);
+        recording.coverage.omits_repeats = recorded.omitted_repeats() > 0;
         Recording {
-            can_prove_violations: recording.is_raft_complete
+            can_prove_violations: recording.covers(Source::RaftRpcs, TEST_START)
                 || (decoded.has_all_rpcs && decoded.are_kinds_named),
             gaps: decoded.gaps,
             assumptions: decoded.assumptions,
@@ -104,24 +101,28 @@ impl Recording {
                 if replied_before_crash { receiver } else { None }
             });
         }
-        let is_recognized = |rpc: &RaftRpc| match rpc.kind {
-            RpcKind::PreVote => true,
-            RpcKind::Vote | RpcKind::Append | RpcKind::Snapshot => rpc.term.is_some(),
-            RpcKind::Unknown => false,
-        };
-        let is_complete = has_all_rpcs && rpcs.iter().all(is_recognized);
-        let is_raft_complete = has_all_rpcs
-            && rpcs
-                .iter()
-                .all(|rpc| rpc.is_forwarded || is_recognized(rpc));
         Recording {
+            coverage: Coverage::new(&servers, &rpcs, has_all_rpcs),
             servers,
             incarnations,
             rpcs,
-            is_complete,
-            is_raft_complete,
             ..Recording::default()
         }
+    }
+
+    /// Whether, from the time `since` on, an event of `source` that is not recorded did not happen.
+    pub(crate) fn covers(&self, source: Source, since: Duration) -> bool {
+        self.coverage.count(source, since, 0).is_zero()
+    }
+
+    /// Counts Raft's RPCs that were sent from the time `since` on, and that satisfy `is_match`.
+    pub(crate) fn count_rpcs(&self, since: Duration, is_match: impl Fn(&RaftRpc) -> bool) -> Count {
+        let matches = self
+            .rpcs
+            .iter()
+            .filter(|rpc| rpc.sent >= since && is_match(rpc));
+        self.coverage
+            .count(Source::RaftRpcs, since, matches.count())
     }
 
     /// Returns the recording as it would have been read without `assumption`.
@@ -131,8 +132,9 @@ impl Recording {
             assumption.retract_from(rpc);
         }
         if matches!(assumption.meaning, Meaning::Kind | Meaning::Term) {
-            recording.is_complete = false;
-            recording.is_raft_complete = false;
+            for source in Source::SERVER_RPCS {
+                recording.coverage.add_gap(source, Duration::MAX);
+            }
         }
         recording
     }

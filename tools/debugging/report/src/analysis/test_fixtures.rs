@@ -11,6 +11,7 @@
 //! | `9 executes 1 x1` | The key/value server 1 decodes the command x1. |
 //! | `9 encodes 1 s`, `9 restores 1 s` | That server encodes or decodes the snapshot s. |
 //! | `9 takes 1 7` | The service of server 1 in part 2D calls `snapshot` with index 7. |
+//! | `9 delivers 1 7` | That service receives a snapshot up to index 7. |
 //! | `9 saves 1` | Server 1 persists a snapshot. |
 //! | `9 state 1 4` | `get_state()` on server 1 returns term 4. |
 //! | `9 state 1 4 leader` | It also returns that server 1 is the leader. |
@@ -78,9 +79,10 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
             "executes" | "encodes" | "restores" => {
                 servers.record_service_event(parse_service_event(at, &words[1..]));
             }
-            "takes" => {
+            "takes" | "delivers" => {
                 let server = parse_number(words[2]);
-                servers.record_snapshot_transfer(at, server, parse_number(words[3]), false);
+                let is_delivered = words[1] == "delivers";
+                servers.record_snapshot_transfer(at, server, parse_number(words[3]), is_delivered);
             }
             "saves" => servers.record_snapshot(at, parse_number(words[2]), None),
             "servers" => {

@@ -38,7 +38,10 @@ impl EventHistory {
         };
         for new in self.earlier_calls(describe) {
             if is_in_solution(&new) {
-                self.events.retain(|event| event.at != new.at);
+                // The story may have the same call in other words.
+                self.events.retain(|event| {
+                    event.is_required() || (event.at, event.anchor) != (new.at, new.anchor)
+                });
                 self.events.push(new);
             }
         }
@@ -89,7 +92,7 @@ impl EventHistory {
             let is_later_restart = |event: &Event| {
                 reply.server.map(Anchor::Start) == Some(event.anchor) && reply.at < event.at
             };
-            let id = reply.handled_rpc.map(rpc_id);
+            let id = reply.handled_rpc.and_then(rpc_id);
             id.and_then(record::handler_persist_call_site).is_some()
                 && self.evidence().any(is_later_restart)
         })

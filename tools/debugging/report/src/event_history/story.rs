@@ -6,6 +6,7 @@ use super::event::Event;
 use super::subject::Subject;
 use super::wording::describe;
 use crate::analysis::citation::{CitableRpc, Citation, Entry};
+use crate::analysis::coverage::Count;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::text::format_time;
@@ -120,7 +121,13 @@ impl Repetition {
         let mut event = describe(analysis, self.last)?;
         if self.count > 1 {
             let since = format_time(self.first_time);
-            event.description += &format!(" (last of {} like it since {since})", self.count);
+            let count = match self.likeness {
+                Likeness::Rpc { .. } if analysis.coverage.omits_repeats => {
+                    Count::AtLeast(self.count)
+                }
+                _ => Count::Exactly(self.count),
+            };
+            event.description += &format!(" (last of {count} like it since {since})");
         }
         Some(event)
     }

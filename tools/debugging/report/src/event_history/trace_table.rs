@@ -5,7 +5,7 @@ mod notes;
 mod threads;
 
 use super::event::{Anchor, Event};
-use super::wording::shorten;
+use super::wording::{describe, shorten};
 use crate::analysis::citation::{CitableRpc, Citation, Entry};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::text::{format_seconds, wrap_line};
@@ -16,7 +16,7 @@ use record::HistoryEntry;
 use std::fmt;
 
 /// The number of lines that a trace should fit in. It is longer only if its requests had that many
-/// different outcomes.
+/// different outcomes, or if the diagnosis cites other events.
 const MAX_TRACE_LINES: usize = 15;
 
 /// The largest number of an operation's entries that get a row and a note of their own.
@@ -40,7 +40,7 @@ pub(crate) struct TraceTable {
 /// A row of the table. The description of its event is the outcome.
 struct Row {
     event: Event,
-    /// The servers, or "clerk".
+    /// The servers, or "clerk". If it is empty, the event's description fills the row.
     place: String,
     role: &'static str,
     start: String,
@@ -61,11 +61,24 @@ impl TraceTable {
         if !is_about_operation {
             return None;
         }
+        let citations = Vec::from_iter(diagnosis.into_iter().flat_map(Diagnosis::citations));
+        let cited_rpcs =
+            Vec::from_iter(
+                citations
+                    .iter()
+                    .filter_map(|citation| match citation.entry() {
+                        Entry::Rpc(number, _) => Some(number),
+                        _ => None,
+                    }),
+            );
         let mut entry_count = MAX_LISTED_ENTRIES;
         loop {
-            let mut table = TraceTable::new(analysis, trace, entry_count);
+            let mut table = TraceTable::new(analysis, trace, &cited_rpcs, entry_count);
             if entry_count == 0 || table.to_string().lines().count() <= MAX_TRACE_LINES {
-                table.mark_cause(diagnosis);
+                table.add_cited_events(analysis, &citations);
+                if let Some(row) = cited_rpcs.first().and_then(|number| table.row_of(*number)) {
+                    row.event.is_cause = true;
+                }
                 return Some(table);
             }
             entry_count -= 1;
@@ -76,10 +89,11 @@ impl TraceTable {
     fn new(
         analysis: &ServiceAnalysis<'_, '_>,
         trace: &Trace<'_>,
+        cited_rpcs: &[usize],
         entry_count: usize,
     ) -> TraceTable {
         let subject = &trace.subject;
-        let mut rows = attempts::describe_operation(analysis, subject, entry_count);
+        let mut rows = attempts::describe_operation(analysis, subject, cited_rpcs, entry_count);
         let remark = match &trace.witness {
             Some((get, wrong)) => {
                 rows.extend(attempts::describe_witness(analysis, get));
@@ -107,23 +121,49 @@ impl TraceTable {
         }
     }
 
-    /// Marks the row of the first request that `diagnosis` cites.
-    fn mark_cause(&mut self, diagnosis: Option<&Diagnosis>) {
-        let mut citations = diagnosis.into_iter().flat_map(Diagnosis::citations);
-        let cited = citations.find_map(|citation| match citation.entry() {
-            Entry::Rpc(number, _) => Some(number),
-            _ => None,
-        });
-        for Row { event, .. } in &mut self.rows {
-            event.is_cause =
-                matches!(event.anchor, Anchor::Rpc { number, .. } if Some(number) == cited);
+    fn row_of(&mut self, rpc: usize) -> Option<&mut Row> {
+        let mut rows = self.rows.iter_mut();
+        rows.find(|row| matches!(row.event.anchor, Anchor::Rpc { number, .. } if number == rpc))
+    }
+
+    /// Adds a row for each of `citations` that has none yet.
+    fn add_cited_events(&mut self, analysis: &ServiceAnalysis<'_, '_>, citations: &[Citation]) {
+        for &citation in citations {
+            let has_row = match citation.entry() {
+                Entry::Rpc(number, _) => self.row_of(number).is_some(),
+                Entry::Call(_) | Entry::Return(_) => true,
+                _ => false,
+            };
+            if !has_row && let Some(event) = describe(analysis, citation) {
+                let later = self.rows.iter().position(|row| row.event.at > event.at);
+                let row = Row {
+                    event,
+                    place: String::new(),
+                    role: "",
+                    start: String::new(),
+                };
+                self.rows.insert(later.unwrap_or(self.rows.len()), row);
+            }
         }
     }
 
-    /// Returns an event for each row, for a list that is too narrow for columns.
+    /// Returns the cells of each row after its time. An event that is no request has only one.
+    pub(crate) fn cells(&self) -> Vec<Vec<&str>> {
+        let cells = self.rows.iter().map(|row| match row.place.as_str() {
+            "" => vec![row.event.description.as_str()],
+            place => vec![place, row.role, &row.start, &row.event.description],
+        });
+        cells.collect()
+    }
+
+    /// Returns an event for each row, with a description that makes sense outside the table.
     pub(crate) fn to_events(&self) -> Vec<Event> {
         let mut events = Vec::new();
         for row in &self.rows {
+            if row.place.is_empty() {
+                events.push(row.event.clone());
+                continue;
+            }
             let mut text = match row.event.server {
                 Some(_) if row.place == "all" => "all servers".to_string(),
                 Some(_) => format!("server {}", row.place),
@@ -164,8 +204,10 @@ impl fmt::Display for TraceTable {
         write!(f, "{}:", self.heading)?;
         for (cells, outcome) in &lines {
             let mut prefix = format!("  {:>1$}  ", cells[0], widths[0]);
-            for (cell, width) in cells.iter().zip(widths).skip(1) {
-                prefix += &format!("{cell:width$}  ");
+            if !cells[1].is_empty() {
+                for (cell, width) in cells.iter().zip(widths).skip(1) {
+                    prefix += &format!("{cell:width$}  ");
+                }
             }
             write!(f, "\n{}", wrap_line(&prefix, outcome))?;
         }

@@ -2,8 +2,8 @@
 //! RPCs.
 //!
 //! The recording has a digest of each value that a server decoded or encoded. A decoded value is a
-//! command if AppendEntries carried values of its type, and a snapshot otherwise. A command does
-//! not contain its index, and a retried one can be at several indexes. Its index is therefore
+//! command if `start` or AppendEntries had values of its type, and a snapshot otherwise. A command
+//! does not contain its index, and a retried one can be at several indexes. Its index is therefore
 //! inferred from the RPCs and from the commands around it.
 
 mod comparison;
@@ -13,11 +13,12 @@ mod steps;
 pub(crate) use comparison::{Apply, Divergence, Origin, OutOfOrderApply};
 pub(crate) use sent_log::SentLog;
 
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::recording::Recording;
 use comparison::ApplyOrderCheck;
 use record::ServiceEvent;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 /// The commands and snapshots that the key/value servers applied. There are none in Lab 2.
@@ -45,8 +46,21 @@ impl<'a> AppliedLogs<'a> {
         let events = &recording.servers.service_events;
         let sent = SentLog::new(recording);
         let decoded = || events.iter().filter(|event| !event.is_encoding);
+        let mut first_calls = HashMap::new();
+        for call in recording.servers.start_calls.iter() {
+            first_calls.entry(call.digest).or_insert(call.at);
+        }
+        // A retried command may also be at an index that no recorded RPC shows.
+        let has_known_indexes = |command: &ServiceEvent| {
+            let first_call = first_calls
+                .get(&command.digest)
+                .filter(|_| recording.covers(Source::StartCalls, TEST_START));
+            recording.covers(Source::Entries, first_call.copied().unwrap_or(TEST_START))
+        };
         let command_types: HashSet<&str> = decoded()
-            .filter(|event| !sent.indexes_of(event.digest).is_empty())
+            .filter(|event| {
+                first_calls.contains_key(&event.digest) || !sent.indexes_of(event.digest).is_empty()
+            })
             .map(|event| event.type_name)
             .collect();
         let (commands, restores): (Vec<_>, Vec<_>) =
@@ -62,10 +76,20 @@ impl<'a> AppliedLogs<'a> {
             !has_snapshot_by(recording, Duration::MAX) || events.iter().any(is_snapshot_encoding);
         let first_out_of_order_apply = unverified_steps
             .iter()
-            .find_map(|step| comparison.prove_out_of_order_apply(*step));
+            .find_map(|step| comparison.prove_out_of_order_apply(*step))
+            .filter(|jump| {
+                has_known_indexes(jump.command)
+                    && match jump.origin {
+                        Origin::Command(previous) => has_known_indexes(previous),
+                        Origin::Start | Origin::Snapshot(_) => true,
+                    }
+            });
         let first_divergence = comparison.find_divergence();
         AppliedLogs {
-            is_order_verified: !commands.is_empty() && unverified_steps.is_empty(),
+            is_order_verified: !sent.copies.is_empty()
+                && !commands.is_empty()
+                && unverified_steps.is_empty()
+                && first_divergence.is_none(),
             commands,
             applies: comparison.into_applies(),
             restores,
@@ -73,7 +97,8 @@ impl<'a> AppliedLogs<'a> {
             first_out_of_order_apply: first_out_of_order_apply.filter(|jump| {
                 are_snapshots_visible || !has_snapshot_by(recording, jump.command.at)
             }),
-            first_divergence,
+            first_divergence: first_divergence
+                .filter(|pair| has_known_indexes(pair.first) && has_known_indexes(pair.second)),
             sent,
         }
     }
@@ -81,7 +106,7 @@ impl<'a> AppliedLogs<'a> {
     /// Whether all servers applied the same commands in the same order, and continued at the right
     /// entry after each snapshot. The result is false if that is unknown.
     pub(crate) fn are_known_identical(&self) -> bool {
-        self.is_order_verified && self.first_divergence.is_none()
+        self.is_order_verified
     }
 
     /// Iterates over the commands that `server` applied.
@@ -111,7 +136,8 @@ pub(crate) fn has_snapshot_by(recording: &Recording, time: Duration) -> bool {
     let is_sent = |rpc: &RaftRpc| rpc.kind == RpcKind::Snapshot && rpc.sent <= time;
     let is_encoded = |event: &ServiceEvent| event.is_encoding && event.at <= time;
     servers.has_snapshots
-        && (servers.snapshot_saves.dropped() > 0
+        && (!recording.covers(Source::Snapshots, TEST_START)
+            || !recording.covers(Source::Entries, TEST_START)
             || servers.snapshot_saves.iter().any(|save| save.at <= time)
             || servers.service_events.iter().any(is_encoded)
             || recording.rpcs.iter().any(is_sent))

@@ -3,6 +3,7 @@
 //! This is outside `analysis`, because the `judge` crate never calls it. rustc would still compile
 //! the public method there, and optimize all the code that it uses.
 
+use crate::analysis::coverage::Source;
 use crate::analysis::recording::Recording;
 use crate::explain::client_requests::{match_client_requests, tie_start_calls};
 use record::Focus;
@@ -14,9 +15,16 @@ impl Recording {
     pub fn capture(end: Duration, focus: Option<Focus>) -> Recording {
         let servers = record::with_cluster_events(|events| events.clone());
         let operations = record::with_operations(|operations| operations.history());
-        let recording = record::with_rpcs(|recorded, _| Recording {
-            requests: match_client_requests(recorded, &operations),
-            ..Recording::from_recorded(servers, recorded, true)
+        let recording = record::with_rpcs(|recorded, _| {
+            recorded.keep_repeats();
+            let mut recording = Recording::from_recorded(servers, recorded, true);
+            recording.requests = match_client_requests(recorded, &operations);
+            if !recorded.has_all_payloads() {
+                let first_whole = recorded.iter().find(|rpc| rpc.raw_args().is_some());
+                let until = first_whole.map_or(Duration::MAX, |rpc| rpc.sent());
+                recording.coverage.add_gap(Source::Requests, until);
+            }
+            recording
         });
         let mut recording = Recording {
             operations,
@@ -27,7 +35,10 @@ impl Recording {
             unresponsive: record::unresponsive_server(),
             ..recording
         };
-        tie_start_calls(&mut recording, record::with_rpcs(|rpcs, _| rpcs.dropped()));
+        if recording.unresponsive.is_some() {
+            recording.coverage.add_gap(Source::States, Duration::MAX);
+        }
+        tie_start_calls(&mut recording);
         recording
     }
 }

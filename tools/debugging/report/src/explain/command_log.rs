@@ -4,6 +4,7 @@
 //! no-op entries, even if Raft hides those from the service.
 
 use super::applied_logs::{AppliedLogs, SentLog};
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::inference::Analysis;
 use record::{ServiceEvent, StartCall};
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -61,7 +62,8 @@ impl<'a> CommandLog<'a> {
             applied_digests: None,
             unsent_digests: HashSet::new(),
         };
-        let mut last_indexes = HashMap::new();
+        let has_all_applies = analysis.covers(Source::Conversions, TEST_START);
+        let mut last_indexes: HashMap<_, Option<u64>> = HashMap::new();
         for apply in &logs.applies {
             let event = apply.command;
             let mut candidates = Vec::from_iter(logs.sent.copies_of(event.digest));
@@ -78,16 +80,18 @@ impl<'a> CommandLog<'a> {
             let last_index = last_indexes.entry((event.server, incarnation)).or_default();
             let indexes = candidates.iter().map(|copy| copy.index);
             let next_index = indexes.clone().filter(|i| Some(*i) > *last_index).min();
+            let is_ambiguous = !has_all_applies && last_index.is_none() && candidates.len() > 1;
             let index = next_index
                 .filter(|_| !apply.follows_snapshot)
-                .or(indexes.max());
+                .or(indexes.max())
+                .filter(|_| !is_ambiguous);
             if let Some(copy) = candidates.iter().rfind(|copy| Some(copy.index) == index) {
                 log.committed_terms.entry(copy.index).or_insert(copy.term);
             }
             *last_index = index;
             log.applies.push(AppliedEntry { event, index });
         }
-        if !log.applies.is_empty() && analysis.servers.service_events.dropped() == 0 {
+        if !log.applies.is_empty() && has_all_applies {
             log.applied_digests = Some(log.applies.iter().map(|one| one.event.digest).collect());
         }
         log
@@ -216,7 +220,9 @@ fn unsent_entry<'a>(analysis: &Analysis<'_>, call: &'a StartCall) -> Option<LogE
         return Some(entry(None));
     }
     // A server starts as a follower, and an election takes longer than the first poll.
-    let role = analysis.role_at(call.server, call.at)?;
+    let Some(role) = analysis.role_at(call.server, call.at) else {
+        return (!analysis.covers(Source::RaftRpcs, TEST_START)).then(|| entry(None));
+    };
     if role.is_leader() {
         return Some(entry(Some(role.term)));
     }

@@ -7,6 +7,7 @@ use super::client_requests::ClientRequest;
 use super::command_log::LogEntry;
 use super::service_analysis::ServiceAnalysis;
 use super::trace::{Attempt, Delivery, OperationTrace, StartUse, Trace};
+use crate::analysis::coverage::{Source, TEST_START};
 use record::{Focus, ServiceEvent};
 use std::collections::HashSet;
 use std::time::Duration;
@@ -31,14 +32,17 @@ impl<'a> Trace<'a> {
     }
 }
 
-fn trace_operation<'a>(analysis: &ServiceAnalysis<'_, 'a>, position: usize) -> OperationTrace<'a> {
+pub(super) fn trace_operation<'a>(
+    analysis: &ServiceAnalysis<'_, 'a>,
+    position: usize,
+) -> OperationTrace<'a> {
     let recording = analysis.recording;
     let operation = &recording.operations[position];
     let log = analysis.command_log();
     let calls = &recording.servers.start_calls;
-    let first_call = calls.iter().next();
-    let are_calls_recorded =
-        first_call.is_some_and(|first| calls.dropped() == 0 || first.at < operation.call.at);
+    let covers = |source| analysis.covers(source, operation.call.at);
+    // If no call at all was seen, this Raft may encode commands where the lab cannot see it.
+    let are_calls_recorded = calls.iter().len() > 0 && covers(Source::StartCalls);
     let are_refusals_visible = log.entries.iter().any(Option::is_none);
     let mut calls_of_other_threads = Vec::from_iter(calls.iter());
     calls_of_other_threads.retain(|call| call.rpc_id.is_none() && call.at >= operation.call.at);
@@ -85,7 +89,10 @@ fn trace_operation<'a>(analysis: &ServiceAnalysis<'_, 'a>, position: usize) -> O
     let is_known = |attempt: &Attempt<'_>| attempt.start != StartUse::Unknown;
     OperationTrace {
         operation,
-        has_all_entries: !has_untied_entry && attempts.iter().all(is_known),
+        has_all_entries: covers(Source::Requests)
+            && !attempts.is_empty()
+            && !has_untied_entry
+            && attempts.iter().all(is_known),
         attempts,
     }
 }
@@ -98,6 +105,9 @@ impl<'a> ServiceAnalysis<'_, 'a> {
         server: usize,
         time: Duration,
     ) -> Delivery<'a> {
+        if !self.covers(Source::Conversions, entry.call.at) {
+            return Delivery::Unknown;
+        }
         let log = self.command_log();
         let mut applies = log.applies_until(self, server, time);
         applies.retain(|apply| apply.event.at >= entry.call.at);
@@ -128,7 +138,10 @@ impl<'a> ServiceAnalysis<'_, 'a> {
         let restored = logs.snapshots_restored_by(server, begin, end).last();
         let may_include_entry = |restored: &&ServiceEvent| {
             let Some(taken) = find_snapshot_source(self, restored) else {
-                return true;
+                // If its encoding was dropped, the snapshot is older than the entry.
+                let mut events = self.servers.service_events.iter();
+                return self.covers(Source::Conversions, TEST_START)
+                    || events.any(|event| event.is_encoding && event.digest == restored.digest);
             };
             // Unless a later entry followed the snapshot, Raft may still be about to deliver this one.
             let is_too_early = next.is_none()
@@ -139,12 +152,12 @@ impl<'a> ServiceAnalysis<'_, 'a> {
                 );
             taken.at >= entry.call.at && !is_too_early
         };
+
         if let Some(restored) = restored.filter(may_include_entry) {
             return Delivery::Snapshot(restored);
         }
         let events = &self.servers.service_events;
-        let first = events.iter().next();
-        let is_recorded = first.is_some_and(|e| events.dropped() == 0 || e.at < entry.call.at);
+        let is_recorded = events.iter().len() > 0;
         match next {
             _ if !is_recorded || !logs.are_snapshots_visible => Delivery::Unknown,
             Some(next) => Delivery::Skipped(next.event),

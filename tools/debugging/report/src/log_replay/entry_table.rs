@@ -17,7 +17,7 @@ pub(super) struct EntryTable<'a> {
     /// The term and the command of each entry, indexed by ID.
     pub(super) entries: Vec<(Option<u64>, &'a str)>,
     /// The entries that have appeared at each log index.
-    ids_by_index: HashMap<u64, Vec<EntryId>>,
+    pub(super) ids_by_index: HashMap<u64, Vec<EntryId>>,
 }
 
 impl<'a> EntryTable<'a> {

@@ -43,10 +43,10 @@ pub fn locate_handler(server: usize, time: Duration) -> Option<String> {
 /// its caller.
 pub fn locate_request(server: usize, time: Duration) -> Option<String> {
     let rpc_id = record::with_rpcs(|rpcs, _| {
-        let position = rpcs
+        let rpc = rpcs
             .iter()
-            .position(|rpc| rpc.sender == Sender::Server(server) && rpc.sent() == time)?;
-        Some(rpcs.dropped() + position as u64)
+            .find(|rpc| rpc.sender == Sender::Server(server) && rpc.sent() == time)?;
+        Some(rpc.id())
     })?;
     let site = record::request_call_site(rpc_id)?;
     sim::unsimulated(|| describe_call_site(site, 1))

@@ -77,9 +77,57 @@ fn classify_if_sent_by_leaders(
     rpcs: &[RaftRpc],
 ) {
     let slots = slots_matching_observed_terms(unnamed, kind, observations, rpcs);
-    if !slots.is_empty() {
+    let term = FieldCandidates::without_offset(slots);
+    if !term.0.is_empty() && !is_sent_in_other_roles(unnamed, &term, observations, rpcs) {
         unnamed.kind = kind;
-        unnamed.columns.term = FieldCandidates::without_offset(slots);
+        unnamed.columns.term = term;
+    }
+}
+
+/// Whether candidates or followers send this type of request too, as they do if a solution has one
+/// struct for all of its messages.
+fn is_sent_in_other_roles(
+    unnamed: &RequestType,
+    term: &FieldCandidates,
+    observations: &Observations<'_>,
+    rpcs: &[RaftRpc],
+) -> bool {
+    // No server can be the leader before the first RPC of a test.
+    if observations.has_all_rpcs && unnamed.requests[0].first_rpc == 0 {
+        return true;
+    }
+    // A bug can make a second server act as the leader of a term. But if most followers that get
+    // such a request also send one back, those are responses.
+    let mut followers = BTreeSet::new();
+    let mut responders = BTreeSet::new();
+    for call in &unnamed.calls {
+        let rpc = &rpcs[call.rpc];
+        let term = term.read(&unnamed.schema, &unnamed.requests[call.request].message);
+        let leader = term.and_then(|term| observations.leader_of(term));
+        if leader == Some(rpc.from) && rpc.has_reply {
+            followers.insert((term, rpc.to));
+        } else if leader == Some(rpc.to) {
+            responders.insert((term, rpc.from));
+        }
+    }
+    responders.len() > 1 && 2 * responders.len() > followers.len()
+}
+
+/// Sets [`RaftRpc::contradicts_kind`]. The requests must have been read.
+pub(super) fn mark_contradictions(
+    types: &[RequestType],
+    observations: &Observations<'_>,
+    rpcs: &mut [RaftRpc],
+) {
+    for call in types
+        .iter()
+        .filter(|t| t.is_inferred)
+        .flat_map(|t| &t.calls)
+    {
+        let rpc = &mut rpcs[call.rpc];
+        let leader = rpc.term.and_then(|term| observations.leader_of(term));
+        rpc.contradicts_kind =
+            rpc.is_from_leader() && leader.is_some_and(|leader| leader != rpc.from);
     }
 }
 

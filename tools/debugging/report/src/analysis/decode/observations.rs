@@ -134,13 +134,13 @@ impl<'a> Observations<'a> {
 }
 
 /// Returns a hash of the entry's command, or `None` if the entry has no command.
-pub(super) fn command_hash(entry: &SentEntry) -> Option<u64> {
+pub(crate) fn command_hash(entry: &SentEntry) -> Option<u64> {
     let of_text = || (!entry.command.is_empty()).then(|| record::digest(entry.command.as_bytes()));
     entry.digest.or_else(of_text)
 }
 
 /// Returns the [`command_hash`] of the command that a test displays as `label`.
-fn command_hash_of_label(label: &str) -> u64 {
+pub(crate) fn command_hash_of_label(label: &str) -> u64 {
     let integer: Option<i64> = label.parse().ok();
     integer
         .and_then(|integer| digest_encoded(&labgob::encode(&integer).ok()?))

@@ -2,6 +2,7 @@
 
 use super::log_evidence::{CheckerInput, PrefixProofKind, RequiredEntry};
 use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::{Analysis, distinct_leader_requests};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -351,7 +352,7 @@ impl PossibleEntries {
 
 /// Finds a follower that accepted entries although it cannot have the entry at `prevLogIndex`.
 pub(super) fn find_skipped_consistency_check(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    if !analysis.is_raft_complete {
+    if !analysis.covers(Source::RaftRpcs, TEST_START) {
         return None;
     }
     let mut possible_entries = vec![PossibleEntries::default(); analysis.servers.count];
@@ -556,7 +557,7 @@ pub(crate) fn can_check_commit_indexes(input: &Analysis<'_>) -> bool {
 /// Finds a follower that accepted AppendEntries, but then applied an old entry that conflicts with
 /// that leader's log.
 pub(super) fn find_conflicting_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    if !analysis.is_raft_complete {
+    if !analysis.covers(Source::RaftRpcs, TEST_START) {
         return None;
     }
     let commands = &analysis.servers.marks;
@@ -568,7 +569,10 @@ pub(super) fn find_conflicting_apply(analysis: &Analysis<'_>) -> Option<Diagnosi
             conflicting_indexes.insert(apply.index);
         }
     }
-    if conflicting_indexes.is_empty() || commands.dropped() > 0 || !analysis.indexes_match_tests() {
+    if conflicting_indexes.is_empty()
+        || !analysis.covers(Source::Commands, TEST_START)
+        || !analysis.indexes_match_tests()
+    {
         return None;
     }
 

@@ -1,6 +1,7 @@
 //! Queries about terms, restarts and commit indexes that several checkers share.
 
 use crate::analysis::citation::Citation;
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::facts::Fact;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -45,6 +46,11 @@ impl<'a> Analysis<'a> {
     pub(crate) fn incarnation_start_time(&self, server: usize, time: Duration) -> Option<Duration> {
         let incarnation = self.incarnations.running_at(server, time)?;
         Some(self.incarnations.start_time(server, incarnation))
+    }
+
+    /// Whether a server can have received a snapshot only in a recorded InstallSnapshot.
+    pub(crate) fn shows_all_sent_snapshots(&self) -> bool {
+        !self.servers.has_snapshots || self.covers(Source::Entries, TEST_START)
     }
 
     /// Returns the last InstallSnapshot RPC that `server` had handled by `time`.

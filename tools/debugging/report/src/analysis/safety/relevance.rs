@@ -3,6 +3,7 @@
 //! A solution with one bug often breaks a rule several times before any harm is done. The first
 //! violation is then a poor explanation, because it has nothing to do with what the test saw.
 
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::facts::Role;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::RpcKind;
@@ -71,7 +72,7 @@ impl LeadersByTerm {
     ) -> Relevance {
         if candidates.iter().all(|server| self.has_led(*server, term)) {
             self.election_relevance(term)
-        } else if analysis.is_raft_complete {
+        } else if analysis.covers(Source::RaftRpcs, TEST_START) {
             Relevance::Harmless
         } else {
             Relevance::Unknown

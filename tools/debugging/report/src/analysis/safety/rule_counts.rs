@@ -1,6 +1,7 @@
 //! Counts the messages that the safety checkers were able to check, for each of Raft's rules.
 
 use super::log_safety::can_check_commit_indexes;
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::RpcKind;
 
@@ -26,8 +27,9 @@ pub(crate) fn count_checked_messages(analysis: &Analysis<'_>) -> RuleCounts {
     let can_check_commit_indexes = can_check_commit_indexes(analysis);
     let mut counts = RuleCounts::default();
     for rpc in &analysis.rpcs {
-        let names_entry =
-            analysis.is_raft_complete && rpc.index > Some(0) && rpc.index_term.is_some();
+        let names_entry = analysis.covers(Source::RaftRpcs, TEST_START)
+            && rpc.index > Some(0)
+            && rpc.index_term.is_some();
         let is_vote = rpc.kind == RpcKind::Vote && rpc.is_accepted();
         let is_confirmed = rpc.confirmed_index() > rpc.index;
         counts.votes += u64::from(is_vote);

@@ -2,6 +2,7 @@
 
 use super::relevance::{LeadersByTerm, Relevance};
 use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::facts::{Fact, Role};
 use crate::analysis::inference::Analysis;
@@ -185,7 +186,7 @@ fn collect_cast_votes<'a>(analysis: &'a Analysis<'_>) -> Vec<CastVote<'a>> {
     }
     // Requesting votes does not prove that a candidate voted for itself. But a leader that needed
     // its own vote for a majority must have cast and persisted it.
-    if analysis.is_raft_complete {
+    if analysis.covers(Source::RaftRpcs, TEST_START) {
         for leader in first_leader_facts(analysis) {
             if !analysis.is_majority(possible_voters(analysis, leader).len())
                 && let Some(request) = vote_requests(analysis, leader).next()
@@ -301,10 +302,13 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
         .join(" and ");
     let has_campaigned = vote_requests(analysis, leader).next().is_some();
     let votes = match voters.len() {
+        0 if !has_campaigned && leader.incarnation > 0 => {
+            format!("since its restart, it sent no RequestVote in term {term}")
+        }
         0 if !has_campaigned => format!("it sent no RequestVote in term {term}"),
-        0 => format!("no other server had voted for it in term {term}"),
-        1 => format!("only server {names} had voted for it in term {term}"),
-        _ => format!("only servers {names} had voted for it in term {term}"),
+        0 => format!("it had received no vote from another server in term {term}"),
+        1 => format!("it had received no vote but that of server {names} in term {term}"),
+        _ => format!("it had received no votes but those of servers {names} in term {term}"),
     };
     let behavior = match leader.source {
         Some(_) => "acted as leader",
@@ -323,8 +327,7 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
         )
         .help_if(
             analysis.is_majority(count_repliers(analysis, leader) + 1),
-            "enough servers had replied, but some refused, so count a reply only if \
-                 `vote_granted` is true",
+            "check that a reply counts as a vote only if `vote_granted` is true",
         )
         .help_if(
             has_campaigned,

@@ -4,7 +4,7 @@ use super::{Row, TEXT_END_CHARS, name_operation, threads};
 use crate::analysis::facts::Role;
 use crate::analysis::text::format_seconds;
 use crate::event_history::event::{Anchor, Event};
-use crate::event_history::wording::{rpc_id, shorten, without_struct_name};
+use crate::event_history::wording::{shorten, without_struct_name};
 use crate::explain::client_requests::{ClientRequest, IdFields, format_id_fields, return_time};
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, OperationTrace, StartUse};
@@ -38,12 +38,13 @@ struct Likeness {
     outcome: Outcome,
 }
 
-/// Returns the rows for the call of an operation, its attempts and its return. The attempt that
-/// ended it gets a row of its own, and so do the first `entry_count` that called `start` on a
-/// leader.
+/// Returns the rows for the call of an operation, its attempts and its return. The last attempt
+/// gets a row of its own. So do the one that completed the operation, the `cited` requests, and the
+/// first `entry_count` that called `start` on a leader.
 pub(super) fn describe_operation(
     analysis: &ServiceAnalysis<'_, '_>,
     traced: &OperationTrace<'_>,
+    cited: &[usize],
     entry_count: usize,
 ) -> Vec<Row> {
     let common_id = traced.common_id();
@@ -54,14 +55,15 @@ pub(super) fn describe_operation(
     };
     let mut rows = vec![clerk_row(traced, traced.operation.call.at, called)];
 
-    let last = match return_time(traced.operation) {
-        Some(_) => traced.final_attempt().or(traced.attempts.last()),
-        None => traced.final_attempt().or(traced.waiting_attempt(analysis)),
-    };
+    let last = traced
+        .final_attempt()
+        .into_iter()
+        .chain(traced.attempts.last());
     let is_called = |attempt: &&Attempt<'_>| attempt.start == StartUse::Called;
     let with_entries = traced.attempts.iter().filter(is_called);
     let singles = with_entries.take(entry_count).chain(last);
-    let singles = BTreeSet::from_iter(singles.map(|attempt| attempt.request.number));
+    let mut singles = BTreeSet::from_iter(singles.map(|attempt| attempt.request.number));
+    singles.extend(cited);
     for group in group_attempts(analysis, &traced.attempts, &singles) {
         rows.push(describe_group(analysis, &group, &common_id));
         if let ([(attempt, _)], 1..) = (&group[..], entry_count) {
@@ -75,14 +77,17 @@ pub(super) fn describe_operation(
     rows
 }
 
-/// Returns the rows for the Get that showed a write to be wrong. They have only its last attempt.
+/// Returns the rows for the Get that showed a write to be wrong. They have only its last attempt,
+/// and the one that completed it.
 pub(super) fn describe_witness(
     analysis: &ServiceAnalysis<'_, '_>,
     get: &OperationTrace<'_>,
 ) -> Vec<Row> {
     let called = format!("{} was called", name_operation(get.operation));
     let mut rows = vec![clerk_row(get, get.operation.call.at, called)];
-    if let Some(attempt) = get.final_attempt().or(get.attempts.last()) {
+    let mut attempts = Vec::from_iter(get.final_attempt().into_iter().chain(get.attempts.last()));
+    attempts.dedup_by_key(|attempt| attempt.request.number);
+    for attempt in attempts {
         let outcome = record::with_rpcs(|rpcs, _| find_outcome(analysis, rpcs, attempt.request));
         let id = attempt.request.id_fields.clone().unwrap_or_default();
         rows.push(describe_group(analysis, &[(attempt, outcome)], &id));
@@ -175,7 +180,7 @@ fn find_outcome(
     if request.answered.is_none() {
         return Outcome::Waiting;
     }
-    let rpc = rpcs.get(rpcs.dropped() + request.number as u64);
+    let rpc = rpcs.get(request.rpc_id);
     let reply = rpc.and_then(|rpc| rpcs.describe_reply(rpc));
     let reply = without_struct_name(reply.as_deref().unwrap_or("(not recorded)"));
     Outcome::Replied(replace_values(&reply, |value| {
@@ -194,9 +199,10 @@ fn describe_group(
     let request = first.request;
     let requests = || group.iter().map(|(attempt, _)| attempt.request);
     let mut text = match outcome {
+        Outcome::NotDelivered if request.ended.is_none() => "request has not arrived".to_string(),
         Outcome::NotDelivered => "request did not arrive".to_string(),
         Outcome::Crashed => "server crashed before it replied".to_string(),
-        Outcome::Waiting => match threads::locate_handler(rpc_id(request.number)) {
+        Outcome::Waiting => match threads::locate_handler(request.rpc_id) {
             Some(place) => format!("still waits at {place}"),
             None => "has not replied".to_string(),
         },

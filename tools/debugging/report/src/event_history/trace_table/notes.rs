@@ -1,6 +1,7 @@
 //! The notes of a trace, which say what became of the entries and how far the servers had come.
 
 use super::{name_operation, threads};
+use crate::analysis::coverage::Source;
 use crate::analysis::text::format_seconds;
 use crate::explain::client_requests::format_id_fields;
 use crate::explain::command_log::{Fate, LogEntry};
@@ -61,7 +62,9 @@ pub(super) fn describe_log(
     if !unlisted.is_empty() {
         notes.push(summarize_entries(analysis, &unlisted));
     }
-    if !subject.has_all_entries {
+    if !analysis.covers(Source::Requests, subject.operation.call.at) {
+        notes.push("its first requests may no longer be in the recording".to_string());
+    } else if !subject.has_all_entries {
         notes.push("the lab could not tie every entry to its request".to_string());
     } else if entries.is_empty() {
         notes.push("no log entry holds this operation".to_string());
@@ -111,7 +114,13 @@ fn describe_entry(
         (Fate::Open, _) => format!("{label}: not seen to be committed"),
         (Fate::Committed, _) => {
             let deliveries = describe_deliveries(analysis, entry, "it", readers);
-            format!("{label}: committed{deliveries}")
+            // Without an index, the committed entry may be that of another attempt.
+            let subject = if entry.index.is_some() {
+                ""
+            } else {
+                "its command was "
+            };
+            format!("{label}: {subject}committed{deliveries}")
         }
         (Fate::Replaced, None) => format!("{label}: never committed; a newer leader's log won"),
         (Fate::Replaced, Some((number, _))) if subject.has_start_call(number) => {
@@ -206,6 +215,9 @@ fn describe_progress(analysis: &ServiceAnalysis<'_, '_>, reader: Reader) -> Stri
         _ if restored.is_some() => format!("applied nothing since a snapshot at {at}"),
         Some(Some(index)) => format!("applied up to index {index} (at {at})"),
         Some(None) => format!("last applied an entry at {at}"),
+        None if !analysis.covers(Source::Conversions, started) => {
+            "applied nothing that is still in the recording".to_string()
+        }
         None if log.applies.is_empty() => "decoded no command".to_string(),
         None => "applied nothing".to_string(),
     };

@@ -1,5 +1,6 @@
 //! Pairs each command that a key/value server applied with the state that it was applied to.
 
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::recording::Recording;
 use record::ServiceEvent;
 use std::collections::{HashMap, HashSet};
@@ -54,7 +55,7 @@ pub(super) fn collect_steps<'a>(
         let Some(incarnation) = recording.incarnations.running_at(event.server, event.at) else {
             continue;
         };
-        let initial_state = if events.dropped() == 0 {
+        let initial_state = if recording.covers(Source::Conversions, TEST_START) {
             PriorState::Empty
         } else {
             PriorState::Unknown

@@ -33,7 +33,8 @@ pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<
         let copies = analysis.applied_logs().sent.copies_of(command.digest);
         let snapshot = analysis.last_installed_snapshot(command.server, command.at);
         copies.iter().any(|copy| copy.index > index)
-            && snapshot.is_some_and(|snapshot| snapshot.index >= Some(index))
+            && (snapshot.is_some_and(|snapshot| snapshot.index >= Some(index))
+                || !analysis.shows_all_sent_snapshots())
     };
     if may_be_later_copy(first) || may_be_later_copy(second) {
         return None;
@@ -178,16 +179,17 @@ fn diagnose_out_of_order_apply(
             && rpc.has_arrived_by(command.at)
             && rpc.index >= Some(last_applied)
     });
+    let may_have_snapshot = snapshot.is_some() || !analysis.shows_all_sent_snapshots();
     let period = Duration::ZERO..=command.at;
     if !is_repeat
-        && snapshot.is_none()
+        && !may_have_snapshot
         && let Some(request) =
             analysis.cite_unrecorded_entries(server, Some(last_applied + 1), period)
     {
         return diagnose_gap_in_unrecorded_entries(jump, previous, request);
     }
     // The service may have ignored a snapshot that Raft delivered in the right place.
-    let is_service_suspect = !is_repeat && snapshot.is_some();
+    let is_service_suspect = !is_repeat && may_have_snapshot;
     let summary = format!(
         "out-of-order apply. Server {server} applied {} right after entry {last_applied}.",
         jump.entry_name()

@@ -2,10 +2,13 @@
 
 use super::applied_order::APPLY_IN_ORDER_RULE;
 use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::RaftRpc;
 use record::{CommandEvent, CommandStage};
+use std::ops::RangeInclusive;
+use std::time::Duration;
 
 /// Finds a server that applied an entry again, or that skipped a command.
 ///
@@ -13,7 +16,7 @@ use record::{CommandEvent, CommandStage};
 /// that the crashed incarnation had sent.
 pub(super) fn find_out_of_order_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let commands = &analysis.servers.marks;
-    if commands.dropped() > 0 {
+    if !analysis.covers(Source::Commands, TEST_START) || !analysis.shows_all_sent_snapshots() {
         return None;
     }
     let mut previous_applies: Vec<Option<&CommandEvent>> = vec![None; analysis.servers.count];
@@ -52,7 +55,8 @@ fn check_apply(
                  {last_applied}."
         )
     } else if snapshot.is_none() {
-        let skipped = find_skipped_command(analysis, last_applied, apply)?;
+        let in_snapshot = delivered_snapshot_index(analysis, server, TEST_START..=at)?;
+        let skipped = find_skipped_command(analysis, last_applied.max(in_snapshot), apply)?;
         format!("out-of-order apply. Server {server} applied entry {index} before entry {skipped}.")
     } else {
         return None;
@@ -71,6 +75,22 @@ fn check_apply(
             "ignore a snapshot that ends at or before commitIndex",
         );
     Some(diagnosis)
+}
+
+/// Returns the highest index of a snapshot that `server` delivered during `period`, which is 0 if
+/// it delivered none. Returns `None` if that is unknown.
+pub(super) fn delivered_snapshot_index(
+    analysis: &Analysis<'_>,
+    server: usize,
+    period: RangeInclusive<Duration>,
+) -> Option<u64> {
+    let transfers = analysis.servers.snapshot_transfers.iter();
+    let delivered = transfers
+        .filter(|one| one.is_delivered && one.server == server && period.contains(&one.at));
+    let highest = delivered.map(|one| one.index as u64).max().unwrap_or(0);
+    analysis
+        .covers(Source::Snapshots, *period.start())
+        .then_some(highest)
 }
 
 /// Returns an index between `last_applied` and that of `apply` that certainly holds a command. A

@@ -6,6 +6,7 @@ use super::thresholds::{
     MAX_REACTION_TIME, MAX_REJECTION_AGE, MIN_REPEATED_REJECTIONS, MIN_REPEATED_ROUNDS,
 };
 use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::coverage::{Count, Source, TEST_START};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -51,8 +52,15 @@ fn rejections_until_test_end<'a>(
     is_stuck.then_some(rejections)
 }
 
+/// Returns the length of a streak of rejections, of which `recorded` are in the recording.
+pub(super) fn count_streak(analysis: &Analysis<'_>, recorded: usize) -> Count {
+    analysis
+        .coverage
+        .count(Source::RaftRpcs, TEST_START, recorded)
+}
+
 /// Whether the follower that rejected `rejected` may have had the entry at its `prevLogIndex` at
-/// some point.
+/// some point, as far as the recorded RPCs show.
 pub(super) fn may_have_prev_entry(analysis: &Analysis<'_>, rejected: &RaftRpc) -> bool {
     // If a snapshot's index or term is unknown, assume that it matches the entry.
     let may_deliver_entry = |rpc: &RaftRpc| {
@@ -213,7 +221,7 @@ pub(super) fn find_follower_rejecting_matching_log(analysis: &Analysis<'_>) -> O
             .with_evidence(evidence.with_index(index))
             .note(format!(
                 "it rejected {} requests in a row",
-                rejections.len()
+                count_streak(analysis, rejections.len())
             ))
             .help("check that the handler stores every entry that it acknowledges, and keeps it");
         Some(diagnosis)
@@ -307,7 +315,7 @@ pub(super) fn find_repeated_snapshot(analysis: &Analysis<'_>) -> Option<Diagnosi
         let &RaftRpc { from, to, .. } = last;
         let summary = format!(
             "repeated snapshot. Leader {from} kept sending a snapshot that \
-                               server {to} already had."
+                               server {to} had acknowledged."
         );
         let rule = "after a successful reply, a leader updates nextIndex and matchIndex (Figure \
                     2, Leaders)";
@@ -316,7 +324,9 @@ pub(super) fn find_repeated_snapshot(analysis: &Analysis<'_>) -> Option<Diagnosi
             .with_evidence(first.cite_result())
             .note(format!(
                 "server {to} acknowledged this snapshot {} times",
-                copies.len()
+                analysis.count_rpcs(TEST_START, |rpc| (rpc.to, rpc.term, rpc.index)
+                    == (to, last.term, last.index)
+                    && is_acknowledged_snapshot(rpc))
             ))
             .help(
                 "when InstallSnapshot succeeds, set matchIndex to its lastIncludedIndex, and \
@@ -348,7 +358,7 @@ pub(super) fn find_stuck_follower(analysis: &Analysis<'_>) -> Option<Diagnosis> 
             .with_context(snapshot.map(|rpc| rpc.cite_reply()))
             .note(format!(
                 "it rejected {} requests in a row; the RPCs do not show which side is wrong",
-                rejections.len()
+                count_streak(analysis, rejections.len())
             ))
             .help_if(
                 other_vote.is_some(),

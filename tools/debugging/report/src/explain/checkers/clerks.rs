@@ -4,11 +4,12 @@ use super::request_ids::RequestIds;
 use super::service_evidence::{REQUEST_ID_RULE, RETRY_RULE, is_stuck_since};
 use super::thresholds::MIN_REPEATED_RPCS;
 use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::text::format_time;
 use crate::explain::client_requests::{ClientRequest, IdFields, return_time};
 use crate::explain::service_analysis::ServiceAnalysis;
-use crate::explain::trace::WriteFault;
+use crate::explain::trace::{Attempt, StartUse, WriteFault};
 use record::OpKind;
 use std::collections::{BTreeSet, HashSet};
 
@@ -113,26 +114,52 @@ fn find_get_with_old_id<'a>(
 pub(super) fn find_return_without_success(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
     let trace = analysis.trace()?;
     let mut operations = std::iter::once(&trace.subject).chain(trace.wrong_get());
+    // A clerk may follow a success with another call, for example to acknowledge it.
+    let may_have_succeeded = |attempt: &Attempt<'_>| {
+        let request = attempt.request;
+        request.has_reply
+            && request.ended <= return_time(&analysis.operations[request.operation])
+            && request.is_success.is_none()
+            && !matches!(
+                attempt.start,
+                StartUse::Refused | StartUse::RefusedOrNotCalled
+            )
+    };
     let early = operations.find(|traced| {
         traced.operation.ret.is_some()
             && !traced.attempts.is_empty()
             && traced.final_attempt().is_none()
+            && !traced.attempts.iter().any(may_have_succeeded)
+            && analysis.covers(Source::Requests, traced.operation.call.at)
     })?;
     let returned_at = return_time(early.operation);
     let requests = || early.attempts.iter().map(|attempt| attempt.request);
-    let is_rejected = |request: &ClientRequest| request.has_reply && request.ended <= returned_at;
-    let summary = "early return. A clerk returned before any server had reported success.";
-    let diagnosis = Diagnosis::new(summary.to_string(), RETRY_RULE)
-        .with_cause(Citation::of_operation(early.operation))
-        .with_context(requests().next_back().map(ClientRequest::cite_result))
-        .help_if(
-            requests().any(is_rejected),
+    let has_ended =
+        |request: &ClientRequest| request.ended.is_some() && request.ended <= returned_at;
+    let last = requests().rfind(|request| Some(request.sent) <= returned_at);
+    let (situation, help) = match last {
+        Some(last) if has_ended(last) && last.has_reply => (
+            "although its last request was rejected",
             "retry after a wrong-leader reply",
-        )
-        .help_if(
-            !requests().all(is_rejected),
-            "retry after a timeout, and ignore late replies to earlier operations",
-        )
+        ),
+        Some(last) if has_ended(last) => (
+            "although its last request got no reply",
+            "retry after a timeout or a failed call, and ignore late replies to earlier operations",
+        ),
+        Some(_) => (
+            "before its last request got a reply",
+            "wait for the reply or retry, and ignore late replies to earlier operations",
+        ),
+        None => (
+            "before it had sent its request",
+            "wait for the server's reply, even if another thread sends the request",
+        ),
+    };
+    let summary = format!("early return. A clerk returned {situation}.");
+    let diagnosis = Diagnosis::new(summary, RETRY_RULE)
+        .with_cause(Citation::of_operation(early.operation))
+        .with_context(last.or(requests().next()).map(ClientRequest::cite_result))
+        .help(help)
         .with_layer(Some(Layer::Clerk));
     Some(diagnosis)
 }
@@ -141,7 +168,7 @@ pub(super) fn find_return_without_success(analysis: &ServiceAnalysis<'_, '_>) ->
 pub(super) fn find_clerk_never_trying_leader(
     analysis: &ServiceAnalysis<'_, '_>,
 ) -> Option<Diagnosis> {
-    if !analysis.is_complete {
+    if !analysis.covers(Source::Rpcs, TEST_START) {
         return None;
     }
     let elections = analysis

@@ -3,6 +3,7 @@
 use super::request_ids::RequestIds;
 use super::service_evidence::{REQUEST_ID_RULE, SNAPSHOT_CONTENTS_HELP};
 use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::explain::client_requests::{ClientRequest, IdFields};
 use crate::explain::command_log::Fate;
@@ -21,12 +22,15 @@ const REBUILD_DUPLICATE_TABLE_HELP: &str =
 /// a retry or the server for not detecting the duplicate.
 pub(super) fn find_write_applied_twice(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
     let write = analysis.trace()?.write_with(WriteFault::Repeated)?;
+    // If entries may have gone unseen, it means little that one was not seen to be replaced.
+    let has_all_rpcs = analysis.covers(Source::Entries, TEST_START);
     let may_be_committed = |attempt: &&Attempt<'_>| {
         let mut fates = attempt
             .entries
             .iter()
             .map(|e| analysis.command_log().fate(e));
-        let is_in_log = fates.any(|fate| fate != Fate::Replaced);
+        let is_in_log =
+            fates.any(|fate| fate == Fate::Committed || (fate == Fate::Open && has_all_rpcs));
         let request = attempt.request;
         request.is_matched_by_value
             && (is_in_log || (!write.has_all_entries && request.arrived.is_some()))

@@ -2,6 +2,7 @@
 
 use super::thresholds::{MAX_HEARTBEAT_INTERVAL, MIN_REPEATED_RPCS};
 use crate::analysis::citation::CitableRpc;
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -43,7 +44,9 @@ pub(super) fn find_hasty_elections(analysis: &Analysis<'_>) -> Option<Diagnosis>
             .lasting_until(streak.last()?.sent)
             .note(format!(
                 "it started {} elections at this pace",
-                streak.len()
+                analysis
+                    .coverage
+                    .count(Source::RaftRpcs, TEST_START, streak.len())
             ))
             .help("set a new deadline at the start of every election")
             .help("make the election timeout several times as long as the heartbeat interval");
@@ -95,7 +98,7 @@ pub(super) fn find_silent_leaders(analysis: &Analysis<'_>) -> Option<Diagnosis> 
     let own_request = analysis.rpcs.iter().rfind(is_own_request);
     let summary = match own_request {
         Some(_) => format!(
-            "missing heartbeats. Server {from} stopped leading after it handled its own request."
+            "missing heartbeats. Server {from} fell silent after it handled its own request."
         ),
         None => {
             format!("missing heartbeats. Leader {from} was silent until server {to} timed out.")

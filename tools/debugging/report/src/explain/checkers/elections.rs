@@ -4,6 +4,7 @@ use super::thresholds::{
     MAX_HEARTBEAT_INTERVAL, MAX_REACTION_TIME, MIN_REPEATED_ROUNDS, MIN_REPEATED_RPCS,
 };
 use crate::analysis::citation::CitableRpc;
+use crate::analysis::coverage::{Count, Source};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -113,7 +114,7 @@ pub(super) fn find_candidate_stuck_in_term(analysis: &Analysis<'_>) -> Option<Di
                     .arrived
                     .is_some_and(|arrived| (first.sent..=rpc.sent).contains(&arrived))
         });
-        if has_leader {
+        if has_leader || !analysis.covers(Source::Entries, first.sent) {
             continue;
         }
         // A candidate may stay in its term until it has heard from a majority.
@@ -261,6 +262,9 @@ fn diagnose_if_blocking(
 
 /// Finds servers that never have two RPCs in flight, although one call took long enough to matter.
 pub(super) fn find_servers_without_parallel_rpcs(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if analysis.coverage.omits_repeats {
+        return None;
+    }
     let end_time = |rpc: &RaftRpc| rpc.ended.unwrap_or(analysis.end);
     let mut previous_by_sender = BTreeMap::new();
     let mut receiver_changes = 0;
@@ -335,7 +339,7 @@ pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option
         .with_cause(first.cite_result())
         .with_evidence(last.cite_result())
         .note(format!(
-            "{} more elections were won, and no winner sent AppendEntries",
+            "at least {} more elections were won, and no winner sent AppendEntries",
             wins.len() - 1
         ));
     if let Some(stale_term) = first.reply_term
@@ -499,7 +503,7 @@ fn diagnose_denied_votes(denials: &[&RaftRpc], voter_log: LogEnd) -> Option<Diag
         .with_cause(last.cite_reply())
         .with_evidence(first.cite_reply())
         .note(format!(
-            "it did so in {} terms in which it had not voted",
+            "it did so in at least {} terms in which it neither granted nor requested a vote",
             denials.len()
         ))
         .note(format!(
@@ -587,7 +591,7 @@ pub(super) fn find_missing_timer_reset(analysis: &Analysis<'_>) -> Option<Diagno
         .lasting_until(early_elections.last()?.0.sent)
         .note(format!(
             "{} elections started this soon after AppendEntries",
-            early_elections.len()
+            Count::AtLeast(early_elections.len())
         ))
         .help("reset the election timer on every AppendEntries from the current leader")
         .help("make the election timeout several times as long as the heartbeat interval");

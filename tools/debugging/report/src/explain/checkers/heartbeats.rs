@@ -28,6 +28,9 @@ struct DisruptiveElection<'a> {
 /// Finds leaders that keep being deposed by a follower to which they sent nothing while an earlier
 /// call to it was in flight.
 pub(super) fn find_heartbeats_behind_slow_call(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    if analysis.coverage.omits_repeats {
+        return None;
+    }
     let mut last_calls: BTreeMap<_, &RaftRpc> = BTreeMap::new();
     let mut disruptions = Vec::new();
     for rpc in analysis.complete_rpcs()? {

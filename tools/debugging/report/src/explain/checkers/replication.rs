@@ -1,12 +1,14 @@
 //! Checkers for liveness bugs that keep entries from being replicated, committed or applied.
 
-use super::catch_up::{diagnose_wrong_rejection, may_have_prev_entry};
+use super::applies::delivered_snapshot_index;
+use super::catch_up::{count_streak, diagnose_wrong_rejection, may_have_prev_entry};
 use super::elections::last_request_in_term;
 use super::thresholds::{
     MAX_HEARTBEAT_INTERVAL, MAX_REACTION_TIME, MAX_REJECTION_AGE, MIN_REPEATED_REJECTIONS,
     MIN_REPEATED_ROUNDS,
 };
 use crate::analysis::citation::{CitableRpc, Citation, Entry, RpcStage};
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -21,6 +23,9 @@ const MIN_SLOW_BACKTRACKING_TIME: Duration = Duration::from_secs(2);
 
 /// How long the lab's tests wait for agreement on a command.
 const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(10);
+
+const RESET_MATCH_INDEX_HELP: &str =
+    "if nextIndex cannot fall below matchIndex, reset matchIndex to 0 in each term";
 
 const BACK_UP_RULE: &str =
     "after a rejection, a leader decrements nextIndex and retries (Figure 2, Leaders)";
@@ -123,7 +128,8 @@ fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Opti
         .with_cause(later.cite_request().with_index(index))
         .with_evidence(first.cite_result())
         .note(format!(
-            "server {to} rejected {rejection_count} requests in a row"
+            "server {to} rejected {} requests in a row",
+            count_streak(analysis, rejection_count)
         ))
         .help("lower nextIndex when a reply has success false and your own term");
     Some(diagnosis)
@@ -131,6 +137,10 @@ fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Opti
 
 /// Finds a leader that keeps sending the same `prevLogIndex` although the follower rejects it.
 pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    // Which side is wrong depends on the entries that the follower had received.
+    if !analysis.covers(Source::Entries, TEST_START) {
+        return None;
+    }
     rejection_streaks(analysis).find_map(|streak| {
         let repeats = streak
             .chunk_by(|one, next| one.index == next.index)
@@ -152,7 +162,9 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
 
         let repetitions = format!(
             "server {to} rejected {} requests with this prevLogIndex",
-            repeats.len()
+            analysis.count_rpcs(TEST_START, |rpc| rpc.kind == RpcKind::Append
+                && (rpc.to, rpc.term, rpc.index) == (to, first.term, first.index)
+                && rpc.is_rejected())
         );
         if let Some(proof) = analysis.find_proof_of_prev_entry(first) {
             // If the follower really received the entry, either side could be at fault.
@@ -207,6 +219,12 @@ fn add_last_next_index_advance(
             && rpc.is_from_leader()
             && (rpc.kind == RpcKind::Snapshot || rpc.may_have_succeeded_by(stuck.sent))
     });
+    let accepted = analysis.count_rpcs(TEST_START, |rpc| {
+        (rpc.from, rpc.to, rpc.term) == (from, to, stuck.term)
+            && rpc.is_from_leader()
+            && rpc.answered.is_some()
+            && rpc.is_granted != Some(false)
+    });
     let last_index = progress.and_then(RaftRpc::last_index);
     let diagnosis = match (progress, last_index) {
         (Some(rpc), Some(_)) if !rpc.has_reply => diagnosis
@@ -231,11 +249,12 @@ fn add_last_next_index_advance(
                      not from the leader's current log or snapshot",
                 )
         }
+        _ if !accepted.is_zero() => diagnosis.help(RESET_MATCH_INDEX_HELP),
         _ => diagnosis
             .note(format!(
                 "it had accepted nothing from leader {from} in this term"
             ))
-            .help("if nextIndex cannot fall below matchIndex, reset matchIndex to 0 in each term"),
+            .help(RESET_MATCH_INDEX_HELP),
     };
     diagnosis
         .help("check that each rejection lowers nextIndex, whatever hint the reply has")
@@ -248,7 +267,7 @@ fn add_last_next_index_advance(
 /// Finds a leader that lost seconds by decrementing `nextIndex` by only one per rejection.
 pub(super) fn find_slow_log_backtracking(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     rejection_streaks(analysis).find_map(|mut streak| {
-        let rejection_count = streak.len();
+        let rejections = streak.clone();
         // The leader repeats a request if its reply is late or lost.
         streak.dedup_by_key(|rejection| rejection.index);
         let single_steps = streak
@@ -265,6 +284,9 @@ pub(super) fn find_slow_log_backtracking(analysis: &Analysis<'_>) -> Option<Diag
         }
         let from = first.from;
         let first_index = first.index?;
+        let period = first.sent..=last.sent;
+        let recorded = rejections.iter().filter(|rpc| period.contains(&rpc.sent));
+        let rejection_count = count_streak(analysis, recorded.count());
         let last_index = last.index?;
         let summary = format!(
             "slow backtracking. Leader {from} backed up by only one entry per \
@@ -389,12 +411,17 @@ impl<'a> LeaderProgress<'a> {
         if let Some(diagnosis) = check_commit_index_was_sent(analysis, first) {
             return Some(diagnosis.with_cause(first.cite_request()));
         }
-        let summary =
-            format!("missing commit. Leader {leader} did not commit an entry that a majority had.");
+        if !analysis.covers(Source::Commands, TEST_START) {
+            return None;
+        }
+        let summary = format!(
+            "missing commit. Leader {leader} kept leaderCommit below an entry that a majority had."
+        );
         let rule = "a leader commits an entry from its term once a majority has it (Figure 2, \
                     Leaders)";
         let replicas = format!(
-            "counting the leader, {} of the {} servers had entry {index} over a second earlier",
+            "counting the leader, at least {} of the {} servers had entry {index} over a \
+             second earlier",
             analysis.servers.count / 2 + 1,
             analysis.servers.count
         );
@@ -435,7 +462,7 @@ fn check_commit_index_was_sent(analysis: &Analysis<'_>, rpc: &RaftRpc) -> Option
 
 /// Finds a server that has a command and knows that it is committed, but never applies it.
 pub(super) fn find_missing_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    if !analysis.indexes_match_tests() {
+    if !analysis.covers(Source::Commands, TEST_START) || !analysis.indexes_match_tests() {
         return None;
     }
     (0..analysis.servers.count)
@@ -455,19 +482,19 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
     };
     let recent_applies = applies().filter(|apply| apply.at >= start_time);
     let saves = &analysis.servers.snapshot_saves;
-    let may_have_snapshot = saves.dropped() > 0 || saves.iter().any(|save| save.server == server);
+    let may_have_snapshot = !analysis.covers(Source::Snapshots, TEST_START)
+        || saves.iter().any(|save| save.server == server);
     let last_applied = match recent_applies.map(|apply| apply.index).max() {
         Some(index) => index,
         // A restarted server continues after its snapshot, whose index is not recorded.
         None if may_have_snapshot => return None,
-        None if commands.dropped() == 0 => 0,
-        // In a long test, this server's applies may have been dropped from the recording.
-        None => return None,
+        None => 0,
     };
+    let in_snapshot = delivered_snapshot_index(analysis, server, start_time..=analysis.end)?;
     let index = commands
         .iter()
         .map(|event| event.index)
-        .filter(|index| *index > last_applied)
+        .filter(|index| *index > last_applied.max(in_snapshot))
         .min()?;
     let cause = find_proof_of_known_commit(analysis, server, incarnation, index)?;
 
@@ -484,6 +511,7 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
     let delivers_entry_in_snapshot =
         |rpc: &RaftRpc| rpc.is_snapshot_for(server) && rpc.index >= Some(index);
     if !is_active_later
+        || !analysis.shows_all_sent_snapshots()
         || analysis.rpcs.iter().any(delivers_entry_in_snapshot)
         || applies().any(|apply| find_mismatched_start(analysis, apply).is_some())
     {
@@ -491,7 +519,13 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
     }
 
     let has_any_apply = commands.iter().any(CommandEvent::is_applied);
-    let summary = format!("missing apply. Server {server} never applied committed entry {index}.");
+    let period = if incarnation > 0 {
+        " after its restart"
+    } else {
+        ""
+    };
+    let summary =
+        format!("missing apply. Server {server} never applied committed entry {index}{period}.");
     let rule = "a server applies every entry up to commitIndex (Figure 2, All Servers)";
     let symptom = if has_any_apply {
         "it had not applied the entry"
@@ -596,7 +630,7 @@ fn find_mismatched_start<'a>(
 /// Finds a command that was applied at a different index than the one that `start` returned.
 pub(super) fn find_wrong_start_index(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let commands = &analysis.servers.marks;
-    if commands.dropped() > 0 {
+    if !analysis.covers(Source::Commands, TEST_START) {
         return None;
     }
     // A call of `start` is recorded when it returns, unless its server has crashed by then. All

@@ -5,6 +5,7 @@
 
 use super::service_evidence::{REPLAYED_ENTRY_HELP, RETRY_RULE};
 use crate::analysis::citation::Citation;
+use crate::analysis::coverage::Source;
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::explain::command_log::Fate;
 use crate::explain::service_analysis::ServiceAnalysis;
@@ -53,7 +54,10 @@ fn check_reply(
         return Some(diagnosis.blame_service(analysis, Layer::Service));
     }
 
-    let summary = if is_write && traced.committed_entry(analysis.command_log()).is_none() {
+    let is_uncommitted = traced.committed_entry(analysis.command_log()).is_none()
+        && (traced.entries().next().is_none()
+            || analysis.covers(Source::Entries, traced.operation.call.at));
+    let summary = if is_write && is_uncommitted {
         format!(
             "early acknowledgment. Server {server} acknowledged a write that was not committed."
         )

@@ -4,6 +4,7 @@ use super::service_evidence::{
     CONSECUTIVE_ENTRIES_HELP, EITHER_LAYER_NOTE, STATE_MACHINE_RULE, is_stuck_since,
 };
 use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::coverage::Source;
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::raft_rpc::RaftRpc;
 use crate::analysis::text::format_time;
@@ -34,8 +35,9 @@ pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Optio
     let logs = analysis.applied_logs();
     let mut restores = logs.snapshots_restored_by(server, snapshot.arrived?, analysis.end);
     // A snapshot that is restored after later entries is in the wrong order instead.
-    if restores
-        .any(|restored| analysis.incarnation_start_time(server, restored.at) == Some(started))
+    if !analysis.covers(Source::Conversions, snapshot.sent)
+        || restores
+            .any(|restored| analysis.incarnation_start_time(server, restored.at) == Some(started))
     {
         return None;
     }
@@ -109,6 +111,7 @@ pub(super) fn find_stall_after_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> O
         .snapshots_restored_by(server, since, analysis.end)
         .count()
         > 0
+        || !analysis.covers(Source::Conversions, since)
         || !is_stuck_since(analysis, &pending.operation.call, commit.sent)
     {
         return None;

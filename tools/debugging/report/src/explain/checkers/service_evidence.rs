@@ -1,6 +1,7 @@
 //! The evidence, rules and advice that the checkers of the key/value service share.
 
 use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::raft_rpc::RpcKind;
 use crate::explain::handling::HandlerRun;
@@ -53,7 +54,7 @@ impl ServiceAnalysis<'_, '_> {
     /// servers applied the same log. This assumes that the safety checkers found nothing that
     /// concerns the failure, which is true whenever the service's checkers run.
     pub(super) fn is_raft_verified(&self) -> bool {
-        self.is_complete && self.applied_logs().are_known_identical()
+        self.covers(Source::Rpcs, TEST_START) && self.applied_logs().are_known_identical()
     }
 
     /// Cites an AppendEntries that `server` accepted during `period`, and that was too long for all

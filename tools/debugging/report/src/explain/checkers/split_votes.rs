@@ -2,6 +2,7 @@
 
 use super::thresholds::MIN_REPEATED_ROUNDS;
 use crate::analysis::citation::CitableRpc;
+use crate::analysis::coverage::Source;
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -59,6 +60,9 @@ pub(super) fn find_repeated_split_votes(analysis: &Analysis<'_>) -> Option<Diagn
     let (first_term, first_round) = streak.first()?;
     let (last_term, last_round) = streak.last()?;
     let requests = first_round.simultaneous_requests();
+    if !analysis.covers(Source::Entries, requests[0].sent) {
+        return None;
+    }
     let candidates: Vec<String> = requests.iter().map(|rpc| rpc.from.to_string()).collect();
     let summary = format!(
         "split votes. {subject} servers became candidates at the same time, term after term."
@@ -69,7 +73,8 @@ pub(super) fn find_repeated_split_votes(analysis: &Analysis<'_>) -> Option<Diagn
         .with_evidence(requests[1].cite_request())
         .lasting_until(last_round.simultaneous_requests().last()?.sent)
         .note(format!(
-            "servers {} did so in term {first_term}, and no candidate won up to term {last_term}",
+            "servers {} did so in term {first_term}, and none acted as leader up to \
+             term {last_term}",
             candidates.join(", ")
         ))
         .help("pick a new random timeout for each election, from a range of at least 150 ms");

@@ -2,6 +2,7 @@
 
 use super::service_evidence::{EITHER_LAYER_NOTE, is_stuck_since};
 use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::explain::command_log::Fate;
@@ -22,7 +23,9 @@ pub(super) fn find_unanswered_applied_request(
     let Delivery::Applied(applied) = analysis.delivery(entry, server, analysis.end) else {
         return None;
     };
-    if !is_stuck_since(analysis, &pending.operation.call, applied.at) {
+    // An earlier attempt may have added the entry that was applied.
+    let call = &pending.operation.call;
+    if !analysis.covers(Source::Entries, call.at) || !is_stuck_since(analysis, call, applied.at) {
         return None;
     }
     let summary =
@@ -64,6 +67,11 @@ pub(super) fn find_stuck_handler(analysis: &ServiceAnalysis<'_, '_>) -> Option<D
         let covers_entry = committed_index.is_some() && rpc.commit >= committed_index;
         covers_entry || (rpc.term > term && has_settled_older_terms(analysis, rpc))
     });
+    // If the term is unknown, any earlier RPC could have shown it.
+    let relevant_since = term.map_or(TEST_START, |_| pending.operation.call.at);
+    if !is_refused && !analysis.covers(Source::Entries, relevant_since) {
+        return None;
+    }
     let since = if is_refused { arrived } else { settling?.sent };
     if !is_stuck_since(analysis, &pending.operation.call, since) {
         return None;

@@ -254,3 +254,32 @@ fn reply_that_only_a_careless_clerk_takes_for_success_is_unusual() {
     let operations: Vec<usize> = unusual.iter().map(|request| request.operation).collect();
     assert_eq!(operations, [2]);
 }
+
+#[test]
+fn queued_writes_get_their_requests_however_late_those_are() {
+    let mut run = ClerkSession::new(|_, _, _, _| {});
+    let values = Vec::from_iter((0..2 * MAX_OPERATION_LOOKBACK).map(|length| "x".repeat(length)));
+    run.operations.clear();
+    for (id, value) in (0..).zip(&values) {
+        let call = Invocation {
+            who: CLIENT.to_string(),
+            what: OpKind::Put("k".to_string(), value.clone()),
+            at: Duration::ZERO,
+        };
+        run.operations.push(HistoryEntry {
+            id,
+            call,
+            ret: Some((String::new(), Duration::ZERO)),
+        });
+    }
+    let sent = [0, 0, 1, 1, 2];
+    for position in sent {
+        let args = ("k".to_string(), values[position].clone());
+        run.call("KVServer.Put", args, true, None);
+    }
+    let requests = match_client_requests(&run.rpcs, &run.operations);
+    assert_eq!(
+        Vec::from_iter(requests.iter().map(|request| request.operation)),
+        sent
+    );
+}

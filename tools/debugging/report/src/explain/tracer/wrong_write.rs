@@ -1,5 +1,6 @@
 //! Finds the write that a Get's result is wrong about.
 
+use crate::analysis::coverage::Source;
 use crate::explain::client_requests::return_time;
 use crate::explain::command_log::Fate;
 use crate::explain::service_analysis::ServiceAnalysis;
@@ -83,8 +84,13 @@ pub(super) fn find(
             operations[**write].ends_before(operations[log[put].position].call.at)
         });
         let value = operations[**write].call.what.written_value();
+        let sources = [Source::Requests, Source::StartCalls, Source::Entries];
+        let since = operations[**write].call.at;
         is_logged_result
             && !is_overwritten
+            && sources
+                .into_iter()
+                .all(|source| analysis.covers(source, since))
             && value.is_some_and(|value| excerpt(value) != result)
             && log.iter().all(|logged| logged.position != **write)
     };

@@ -52,14 +52,14 @@ function abbreviateOperation({ words: [verb, key, value] }) {
 
 function createEntry(log, index) {
   const id = log.entries[index - 1];
-  const [term, command] = data.entries[id];
-  const operation = keyValueOperations.length > 0 ? operationOfEntry(id) : undefined;
+  const [term] = data.entries[id];
+  const label = entryLabel(id);
   const entry = createElement("span", undefined, "entry");
   entry.append(
-    createElement("b", operation ? abbreviateOperation(operation) : command),
+    createElement("b", label),
     createElement("span", `T${term ?? "?"}`),
   );
-  entry.title = `index ${index}, term ${term ?? "unknown"}: ${operation?.what ?? command}`;
+  entry.title = `index ${index}, term ${term ?? "unknown"}: ${operationOfEntry(id)?.what ?? label}`;
   entry.classList.toggle("committed", index <= log.commitIndex);
   entry.classList.toggle("maybe-snapshot", mayBeInSnapshot(log, index));
   if (term !== null) entry.style.setProperty("--hue", termHue(term));

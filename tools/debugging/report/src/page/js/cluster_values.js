@@ -1,13 +1,7 @@
-// Works out which client operation each log entry holds, and from that each server's keys and
-// values. A server's own map is not recorded, so these are only the expected values: those that its
-// committed entries give if each operation takes effect once.
+// Works out each server's keys and values from the client operations in its log. A server's own map
+// is not recorded, so these are only the expected values: those that its committed entries give if
+// each operation takes effect once.
 "use strict";
-
-// The time at which each entry first appeared in a log, by entry ID.
-const entryCreationTimes = new Map();
-
-// The result of `findOperation` for each entry ID that was looked up.
-const operationsByEntry = new Map();
 
 // The result of `valuesThrough` for each log index that was looked up.
 const valuesByIndex = new Map();
@@ -16,52 +10,23 @@ const valuesByIndex = new Map();
 let keyValueOperations;
 
 function indexClusterValues() {
-  for (const cache of [entryCreationTimes, operationsByEntry, valuesByIndex]) cache.clear();
+  valuesByIndex.clear();
   keyValueOperations = [...itemsById.operation.values()].filter((operation) => operation.words);
   keyValueOperations.sort((a, b) => a.t - b.t);
-  if (keyValueOperations.length === 0) return;
-  for (const change of data.logs) {
-    const { time, newEntries } = decodeLogChange(change);
-    for (const entry of newEntries)
-      if (!entryCreationTimes.has(entry)) entryCreationTimes.set(entry, time);
-  }
 }
 
-// Returns whether the strings found in a command include an operation's key and then its value, or
-// its value and then its key.
-function mentionsOperation(command, { words: [, key, value] }) {
-  const withoutKey = ` ${command} `.replace(` ${key} `, " ");
-  const hasKey = withoutKey.length < command.length + 2;
-  return hasKey && (!value || withoutKey.includes(` ${value} `));
-}
-
-// Returns the operation that an entry holds, or undefined if there is not exactly one that fits.
-// Gets of one key are interchangeable.
-function findOperation(entry) {
-  const [, command] = data.entries[entry];
-  const time = entryCreationTimes.get(entry);
-  if (command === "") return undefined;
-  const isWrite = ({ words }) => words.length > 2;
-  const pending = clientLanes
-    .flatMap((lane) => lane.rows.map((row) => lastItemBy(row, time)))
-    .filter((operation) => operation?.words && time <= operation.end);
-  const fitting = pending.filter((operation) => mentionsOperation(command, operation));
-  if (fitting.some(isWrite)) {
-    const writes = fitting.filter(isWrite);
-    return writes.length === 1 ? writes[0] : undefined;
-  }
-  // A delayed request can add an entry for an operation that has already returned.
-  const earlier = keyValueOperations.filter(
-    (operation) =>
-      operation.t <= time && isWrite(operation) && mentionsOperation(command, operation),
-  );
-  if (earlier.length > 0) return earlier.length === 1 ? earlier[0] : undefined;
-  return fitting.every(({ words }) => words[1] === fitting[0].words[1]) ? fitting[0] : undefined;
-}
-
+// Returns the operation for which `start` added an entry, or undefined if that is unknown.
 function operationOfEntry(entry) {
-  if (!operationsByEntry.has(entry)) operationsByEntry.set(entry, findOperation(entry));
-  return operationsByEntry.get(entry);
+  const operation = itemsById.operation.get(data.entryOperations?.[entry]);
+  return operation?.words ? operation : undefined;
+}
+
+// Returns a short text for an entry's command, which is empty if that is unknown. The strings in a
+// service's command do not tell what it does, so only its operation can label it.
+function entryLabel(entry) {
+  if (!data.entryOperations) return data.entries[entry][1];
+  const operation = operationOfEntry(entry);
+  return operation ? abbreviateOperation(operation) : "";
 }
 
 // Returns the keys and values after the committed entries up to `lastIndex`, with the latest write

@@ -8,7 +8,9 @@ const SAME_EVENT_WINDOW_MICROS = 1000;
 // The view of a failure's cause also includes the events within this time of it.
 const CAUSE_CONTEXT_MICROS = 60000;
 
-const eventButtons = () => [...document.querySelectorAll("#event-history li button")];
+const TRACE_COLUMNS = ["time", "server", "role", "start()", "outcome"];
+
+const eventButtons = () => [...document.querySelectorAll("#event-list button")];
 
 function showEventHistory() {
   const events = data.story;
@@ -16,18 +18,41 @@ function showEventHistory() {
   const omitted = ` (${pluralize(data.storyLeftOut, "event")} left out)`;
   byId("event-history-title").textContent =
     data.trace?.heading ?? `Event history${data.storyLeftOut > 0 ? omitted : ""}`;
-  const list = byId("event-history").querySelector("ol");
-  list.replaceChildren();
   eventItemCache.length = 0;
-  events.forEach((event, index) => {
+  const notes = (data.trace?.notes ?? []).map((note) => createElement("div", note, "note"));
+  byId("event-list").replaceChildren(data.trace ? createTraceTable() : createEventList(), ...notes);
+}
+
+function createEventList() {
+  const list = createElement("ol");
+  data.story.forEach((event, index) => {
     const button = createElement("button", `${formatEventTime(event.t)} s  ${event.what}`);
     if (index === data.cause) button.className = "error";
     button.addEventListener("click", () => revealEvent(index));
     list.appendChild(createElement("li")).append(button);
   });
-  for (const note of data.trace?.notes ?? []) {
-    list.appendChild(createElement("li", note)).className = "note";
-  }
+  return list;
+}
+
+// A click anywhere in a row selects its event. The time is a button, for the keyboard's sake.
+function createTraceTable() {
+  const table = document.createElement("table");
+  const heading = table.createTHead().insertRow();
+  heading.append(...TRACE_COLUMNS.map((name) => createElement("th", name)));
+  const body = table.createTBody();
+  data.trace.rows.forEach((cells, index) => {
+    const row = body.insertRow();
+    row.insertCell().append(createElement("button", toSecondsText(data.story[index].t, 4)));
+    // The last cell also takes the room of the empty ones before it.
+    const leading = cells.slice(0, -1).filter(Boolean);
+    for (const text of leading) row.insertCell().textContent = text;
+    const outcome = row.insertCell();
+    outcome.textContent = cells[cells.length - 1];
+    outcome.colSpan = TRACE_COLUMNS.length - 1 - leading.length;
+    if (index === data.cause) row.className = "error";
+    row.addEventListener("click", () => revealEvent(index));
+  });
+  return table;
 }
 
 // Formats a time with four decimals, as the terminal does. Uses six if another event's time would
@@ -82,9 +107,9 @@ function highlightCurrentEvent(clickedIndex) {
 
 // Scrolls the history until a line is visible. `scrollIntoView` would scroll the page too.
 function scrollListTo(button) {
-  const list = button.closest("ol");
+  const list = byId("event-list");
   const listBounds = list.getBoundingClientRect();
-  const { top, bottom } = button.getBoundingClientRect();
+  const { top, bottom } = button.closest("li, tr").getBoundingClientRect();
   list.scrollTop += Math.min(0, top - listBounds.top) + Math.max(0, bottom - listBounds.bottom);
 }
 

@@ -93,7 +93,8 @@ const mayBeInSnapshot = (log, index) =>
 
 // Formats an entry as "term·command".
 function formatEntry(entryId) {
-  const [term, command] = data.entries[entryId];
+  const [term] = data.entries[entryId];
+  const command = entryLabel(entryId);
   const termText = `${term ?? "?"}`;
   return command === "" ? termText : `${termText}·${command}`;
 }

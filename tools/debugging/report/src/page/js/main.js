@@ -4,14 +4,9 @@
 // The header shows at least this many lines of the failure message until it is expanded.
 const COLLAPSED_MESSAGE_LINES = 4;
 
-// Removes the diagnosis from `lines` and returns it. It is the first "Why:" line and the indented
-// lines after it.
-function takeDiagnosis(lines) {
-  const start = lines.findIndex((line) => line.startsWith("Why: "));
-  if (start < 0) return [];
-  let end = start + 1;
-  while (lines[end]?.startsWith("  ")) end++;
-  return lines.splice(start, end - start);
+function diagnosisLines() {
+  if (!data.diagnosis) return [];
+  return `Why: ${data.diagnosis.summary}\n${data.diagnosis.body}`.trimEnd().split("\n");
 }
 
 // Sorts the other lines of the failure message so that the most useful ones come first: the
@@ -34,7 +29,7 @@ function fillHeader() {
     ? `✗ FAILED after ${toSecondsText(testEnd, 1)} s`
     : "✓ passed";
   const otherLines = data.message.split("\n");
-  const diagnosis = takeDiagnosis(otherLines);
+  const diagnosis = diagnosisLines();
   const lines = [...diagnosis, ...sortMessageLines(otherLines)];
   const visibleLines = Math.max(COLLAPSED_MESSAGE_LINES, diagnosis.length);
   const header = document.querySelector("header");
