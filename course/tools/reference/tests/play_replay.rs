@@ -77,6 +77,7 @@ fn combined_output(output: &Output) -> String {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn adding_a_step_does_not_change_earlier_events() {
     let fault_steps = "1.5 lose 0 1; 1.5 lose 1 0; 1.5 hold 2 0 0.25; 1.51 cut 0; \
                        1.52 split 0 1 | 2; 1.53 heal; 1.54 join 0; 1.55 crash 1; 1.58 restart 1";
@@ -123,6 +124,7 @@ fn adding_a_step_does_not_change_earlier_events() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn replay_exits_with_1_for_a_failed_run_and_2_for_an_invalid_step() {
     let binary = build_test_binary("hunt-raft", "play");
     let replay = |steps: &str| simulate_with_log(&binary, 7, steps, "play=info");
@@ -174,6 +176,7 @@ fn replay_exits_with_1_for_a_failed_run_and_2_for_an_invalid_step() {
 /// `exercises_elect_the_intended_leaders` asserts that those words are absent, so it
 /// would miss failures if the wording changed.
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn failed_election_and_rejected_command_are_logged() {
     let binary = build_test_binary("hunt-raft", "play");
     for (steps, expected) in [
@@ -190,6 +193,7 @@ fn failed_election_and_rejected_command_are_logged() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn exercises_elect_the_intended_leaders() {
     let binary = build_test_binary("hunt-raft", "play");
     let exercises: Vec<Value> = serde_json::from_str(include_str!(
@@ -218,6 +222,7 @@ fn exercises_elect_the_intended_leaders() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn graded_run_ignores_lab_steps_from_the_environment() {
     let binary = build_test_binary("hunt-raft", "play");
     // There is no server 9, so a run that performs this step fails.

@@ -115,6 +115,7 @@ fn excessive_log_output_is_truncated() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_os = "linux")), ignore = "needs Linux")]
 fn log_and_thread_peak_are_printed_on_request() {
     let output = run_sample(
         "passes",

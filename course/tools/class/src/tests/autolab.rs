@@ -139,6 +139,7 @@ fn only_a_correction_changes_the_grade_type() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn each_score_reaches_its_problem_when_only_some_tests_run() {
     let tests = Part::Lab2.tests();
     let extra_tests = Part::Lab2.extra_tests();

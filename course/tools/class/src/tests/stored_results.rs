@@ -112,6 +112,7 @@ fn an_update_is_tested_only_on_request() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn a_test_that_an_update_adds_counts_only_on_request() {
     let tests = Part::Lab2C.tests().iter().chain(Part::Lab2C.extra_tests());
     let outcomes: Vec<(&str, bool)> = tests.map(|test| (test.problem, true)).collect();
@@ -165,6 +166,7 @@ fn a_build_that_fails_only_for_an_added_test_gives_no_grade() {
 }
 
 #[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn a_stored_bug_of_the_hunt_and_a_stored_failure_of_a_gate_cost_what_the_policy_says() {
     let class = TestClass::new("");
     submit_outcomes(&class, "anna", &[]);
