@@ -243,29 +243,41 @@ fn graded_tests_that_the_go_lab_lacks_are_listed_as_differences() {
     }
 }
 
-/// Returns whether three consecutive words state a number or a range of tests, as in "fifteen
-/// graded tests" or "tests 10 to".
-fn is_test_count_phrase(words: &[&str]) -> bool {
-    const NUMBER_WORDS: &str =
-        "five six seven eight nine ten twelve fifteen seventeen eighteen twenty";
-    let starts_with_number = NUMBER_WORDS.split(' ').any(|number| number == words[0]);
-    let is_range = words[0] == "tests" && words[1].parse::<usize>().is_ok() && words[2] == "to";
-    is_range || (starts_with_number && words[1..].contains(&"tests"))
+/// Returns the number of tests that three consecutive words state, as in "fifteen graded tests".
+fn parse_test_count(words: &[&str]) -> Option<usize> {
+    const FIVE_TO_TWENTY: &str = "five six seven eight nine ten eleven twelve thirteen fourteen \
+                                  fifteen sixteen seventeen eighteen nineteen twenty";
+    let mut numbers = FIVE_TO_TWENTY.split(' ').zip(5..);
+    let (_, count) = numbers.find(|(word, _)| *word == words[0])?;
+    words[1..].contains(&"tests").then_some(count)
 }
 
-/// The documentation never says how many tests there are, because such a count would go out of date
-/// whenever a course adds a test.
+/// Returns whether three consecutive words start a range of tests, as in "tests 10 to".
+fn is_test_range(words: &[&str]) -> bool {
+    words[0] == "tests" && words[1].parse::<usize>().is_ok() && words[2] == "to"
+}
+
+/// A line that counts tests must name their part, so that the count can be checked.
 #[test]
-fn prose_does_not_count_the_tests() {
+fn prose_counts_the_tests_as_the_rubric_does() {
     let mut problems = Vec::new();
     for page in documentation_files() {
         for line in read_file(&page).lines() {
             let lowercase = line.to_lowercase();
             let words: Vec<&str> = lowercase.split(|c: char| !c.is_alphanumeric()).collect();
-            if words.windows(3).any(is_test_count_phrase) {
-                problems.push(format!("{page}: {line}"));
+            let expected: Vec<usize> = words
+                .iter()
+                .filter_map(|word| word.parse::<LabPart>().ok())
+                .map(|part| part.tests().len())
+                .collect();
+            let mut counts = words.windows(3).filter_map(parse_test_count);
+            if counts.any(|count| !expected.contains(&count)) {
+                problems.push(format!("{page}: the rubric has {expected:?}: {line}"));
+            }
+            if words.windows(3).any(is_test_range) {
+                problems.push(format!("{page}: a range cannot be checked: {line}"));
             }
         }
     }
-    assert_no_problems("reword these lines without counting tests", &problems);
+    assert_no_problems("name the part and its number of tests", &problems);
 }
