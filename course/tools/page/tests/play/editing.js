@@ -17,6 +17,8 @@ assert(isVisible("#notice") && textOf("#notice").includes("split 0,1"), "an erro
 assertEqual(steps(), ["1 crash 1"]);
 assert(/^\?seed=7&steps=1\+crash\+1\+with\+leader\+\d$/.test(location.search), "the old URL");
 await askDriver("screenshot", "error");
+// The notice covers the servers at the bottom.
+await clickOn("#close-notice");
 
 // A step is saved with the leader that the page shows, even if that has only just won.
 await seek(0);

@@ -40,6 +40,13 @@ async function seekLaterMessage() {
   await seek((start + randomBelow(end - start)) / 1e6);
 }
 
+// Returns whether a fault could cut off a message that is delayed at `time`.
+function hasFaultSoonAfter(time) {
+  const faults = steps().filter((step) => / (crash|restart|cut|split) /.test(step));
+  const delays = faults.map((step) => parseFloat(step) * 1e6 - time);
+  return delays.some((delay) => delay >= 0 && delay < 1.25 * DELAY_MICROS);
+}
+
 const isNamingStep = (step) => / (request|reply) /.test(step);
 const missedNamingSteps = () => report.data.missedSteps.map(([step]) => step).filter(isNamingStep);
 
@@ -60,10 +67,8 @@ for (let count = 0; count < RUNS_PER_ROUND * ROUNDS; count++) {
       .map(keyOf)
       .filter((other) => other !== key);
     const before = { past: messagesBefore(time), others: others.map(describe) };
-    const [label, fate] = chooseFrom([
-      ["Drop", "dropped"],
-      ["Delay", "delayed"],
-    ]);
+    const isDelay = randomBelow(2) === 1 && !hasFaultSoonAfter(time);
+    const [label, fate] = isDelay ? ["Delay", "delayed"] : ["Drop", "dropped"];
     clicked.set(key, { ...describe(key), fate });
 
     await clickOn(button);
