@@ -159,14 +159,10 @@ fn report_json(
     let trace_events = trace.map(TraceTable::to_events);
     let events = trace_events.as_ref().unwrap_or(&input.story.events);
     let diagnosis = input.story.diagnosis.as_ref();
-    let message = match failure {
-        Some(failure) => Failure {
-            diagnosis: None,
-            ..failure.clone()
-        }
-        .to_string(),
-        None => input.message.to_string(),
-    };
+    let undiagnosed = failure.map(|failure| Failure {
+        diagnosis: None,
+        ..failure.clone()
+    });
     let counterexamples = &analysis.servers.findings;
     let commands = record::with_rpcs(|rpcs, _| EncodedCommands::new(analysis, rpcs));
     let logs = replay_logs(analysis, &commands);
@@ -184,9 +180,10 @@ fn report_json(
         "missedSteps": missed_steps,
         "description": analysis.test.title,
         "failed": input.has_failed,
-        // The summary and the body of the diagnosis, or null. "message" has everything else.
+        "message": input.message.trim(),
+        // The two parts of a failure's message. The first has a summary and a body, or is null.
         "diagnosis": failure.and_then(|failure| failure.diagnosis.as_ref()),
-        "message": message.trim(),
+        "restOfMessage": undiagnosed.map(|failure| failure.to_string()),
         // Null if the test ran in real time.
         "simulation": simulation,
         "end": to_micros(analysis.end),

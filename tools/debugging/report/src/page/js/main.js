@@ -28,7 +28,7 @@ function fillHeader() {
   byId("result").textContent = data.failed
     ? `✗ FAILED after ${toSecondsText(testEnd, 1)} s`
     : "✓ passed";
-  const otherLines = data.message.split("\n");
+  const otherLines = (data.restOfMessage ?? data.message).split("\n");
   const diagnosis = diagnosisLines();
   const lines = [...diagnosis, ...sortMessageLines(otherLines)];
   const visibleLines = Math.max(COLLAPSED_MESSAGE_LINES, diagnosis.length);
