@@ -54,6 +54,8 @@ pub struct FoundSolution {
     pub submission: Submission,
     /// The folder of the graded workspace, if the submission has several.
     pub folder: Option<String>,
+    /// A folder with another solution that has the lab's name, but lost because it is deeper.
+    pub rival_folder: Option<String>,
     /// The contents of the files that are part of the solution, or of a workspace without own work.
     known_files: Vec<Vec<u8>>,
 }
@@ -217,6 +219,12 @@ fn find_solution_in_entries(
     if rule.is_outside_named_folder(&chosen.root) {
         remarks.push("no workspace is in the folder that --solution-folder names".to_string());
     }
+    if let Some(rival) = rule.find_rival(&copies, chosen, lab) {
+        remarks.push(format!(
+            "the more deeply nested {rival:?} has another solution"
+        ));
+        found.rival_folder = Some(rival);
+    }
     found.known_files.extend(handed_out_files);
     found.folder = Some(name);
     Ok(found)
@@ -310,6 +318,7 @@ fn assemble_solution(
             remarks,
         },
         folder: None,
+        rival_folder: None,
         known_files: used.filter_map(|entry| entry.read_source().ok()).collect(),
     })
 }

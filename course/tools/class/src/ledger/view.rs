@@ -105,7 +105,7 @@ fn describe_decision(record: &StudentRecord, attempt: &Attempt) -> (&'static str
         Decision::Counts if record.rule == Some(AttemptRule::OnTime) => ("yes", "last on time"),
         Decision::Counts => ("yes", "newest accepted"),
         Decision::NoSolution => ("no", "no solution"),
-        Decision::Unreadable => ("no", "cannot be read"),
+        Decision::Unreadable => ("no", "unreadable or ambiguous"),
         Decision::Superseded => ("no", "superseded"),
         Decision::SameSolution => ("no", "same solution as before"),
         Decision::OtherAccountAssigned => ("no", "another file was assigned"),

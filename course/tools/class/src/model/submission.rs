@@ -74,6 +74,8 @@ pub enum Contents {
         solution: Solution,
         /// The folder of the graded workspace, if the upload has several.
         folder: Option<String>,
+        /// The folder of another workspace that the student may have meant.
+        rival_folder: Option<String>,
     },
     /// The upload is known to have no solution, for example because it is a write-up.
     NoSolution,
@@ -124,14 +126,20 @@ impl Contents {
         }
     }
 
-    /// Returns the folders of the workspaces among which the grader cannot choose.
-    pub fn folders_in_doubt(&self) -> &[String] {
-        if let Contents::Unreadable(rejection) = self
-            && let RejectionKind::SeveralWorkspaces(folders) = &rejection.kind
-        {
-            return folders;
+    /// Returns the folders of the workspaces among which the instructor has to choose.
+    pub fn folders_in_doubt(&self) -> Vec<&String> {
+        match self {
+            Contents::Solution {
+                folder: Some(folder),
+                rival_folder: Some(rival),
+                ..
+            } => vec![folder, rival],
+            Contents::Unreadable(Rejection {
+                kind: RejectionKind::SeveralWorkspaces(folders),
+                ..
+            }) => folders.iter().collect(),
+            _ => Vec::new(),
         }
-        &[]
     }
 }
 
@@ -286,6 +294,7 @@ impl Submission {
         };
         match result {
             Ok(Ok(found)) => Contents::Solution {
+                rival_folder: found.rival_folder,
                 solution: found.submission.solution,
                 folder: found.folder,
             },

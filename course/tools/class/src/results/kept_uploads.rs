@@ -58,6 +58,7 @@ fn read(results: &ResultsFolder, upload: &Submission, lab: Lab) -> Option<Conten
     }
     let files = lab.files().iter().zip(texts).collect();
     Some(Contents::Solution {
+        rival_folder: None,
         solution: Solution { lab, files },
         folder: None,
     })

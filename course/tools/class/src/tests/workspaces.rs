@@ -76,3 +76,16 @@ fn two_unpacked_handouts_are_one_students_solution() {
     }
     class.run_expecting_points(&[], &["4"]);
 }
+
+#[test]
+fn a_deeper_folder_with_the_labs_name_is_not_passed_over_in_silence() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit("abell/lab2/lab2/raft/src/raft.rs", 7);
+    class.submit("abell/lab3/raft/src/raft.rs", 3);
+    class.submit("bcole/raft/src/raft.rs", 4);
+    class.submit("bcole/old/lab2/raft/src/raft.rs", 2);
+    let output = class.run_expecting_question(&[], "has several workspaces");
+    assert_contains(&output, "\"lab2/lab2\" counts, then Anna Bell gets 7");
+    class.append_correction(&[("student", "abell"), ("folder", "lab2/lab2")]);
+    class.run_expecting_points(&[], &["7", "4"]);
+}

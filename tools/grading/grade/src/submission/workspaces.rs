@@ -116,6 +116,19 @@ impl WorkspaceRule {
         })
     }
 
+    /// Returns the folder of another solution that would be graded if depth did not count. Depth
+    /// comes before the name, so that a submission keeps the files that earlier releases graded.
+    pub(super) fn find_rival(
+        &self,
+        workspaces: &[Workspace],
+        chosen: &Workspace,
+        lab: Lab,
+    ) -> Option<String> {
+        let rival = self.choose(workspaces, None, lab).ok()?;
+        let has_other_work = rival.has_own_work && rival.solution != chosen.solution;
+        (has_other_work && !rival.is_backup_of(chosen)).then(|| rival.name())
+    }
+
     /// Chooses the workspace to grade. `outermost` is the solution that consists of the least
     /// deeply nested version of each file, if there is only one such version.
     pub(super) fn choose<'a>(

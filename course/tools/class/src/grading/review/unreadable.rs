@@ -66,7 +66,7 @@ impl GradeReview<'_> {
             self.reading(&format!("the one in {folder:?} counts"))
                 .with_cell("folder", folder)
         };
-        let mut readings = Vec::from_iter(folders.iter().map(choose));
+        let mut readings = Vec::from_iter(folders.into_iter().map(choose));
         // The student's other uploads may need the folder that is already named.
         if self.record.corrections.folder.is_some() {
             readings.push(Reading::discarding(attempt));
