@@ -92,10 +92,17 @@ impl<'a> FailureTracker<'a> {
             if old.test != failure.test || !is_same_build {
                 continue;
             }
+            if old.frequency == FailureFrequency::SomeSeeds && self.runner.explicit_seed().is_some()
+            {
+                // The user's seed may have failed for another reason, so keep the rare one.
+                failure = old;
+                is_new = false;
+                break;
+            }
             self.memory.forget(&old);
             // An edit that breaks every seed does not make a rare bug in the same test go away.
             let is_unchanged = old.seed == seed && old.headline == failure.headline;
-            if old.frequency == FailureFrequency::SomeSeeds || (is_unchanged && is_new) {
+            if old.frequency != FailureFrequency::EverySeed || (is_unchanged && is_new) {
                 failure.frequency = old.frequency;
                 is_new = false;
             }
