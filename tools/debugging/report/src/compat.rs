@@ -1,5 +1,6 @@
 //! Deprecated aliases for public items that were renamed.
 
+use crate::event_history::executed_code::FunctionLister;
 use crate::{
     Analysis, Artifacts, DebuggerStop, EventHistory, Failure, FailureKind, Recording, ReportInput,
     SimulatedRun,
@@ -170,7 +171,7 @@ impl EventHistory {
         &mut self,
         message: &str,
         failed_segment: usize,
-        list_functions: &dyn Fn(Vec<usize>, &str) -> Vec<String>,
+        list_functions: FunctionLister<'_>,
     ) {
         let is_diagnosed = Failure::from_message(message).diagnosis.is_some();
         self.list_executed_code(is_diagnosed, failed_segment, list_functions);
