@@ -539,6 +539,22 @@ fn repliers_number_is_not_taken_for_its_term() {
 }
 
 #[test]
+fn index_that_equals_a_later_term_is_not_taken_for_the_repliers_term() {
+    #[derive(Serialize, Deserialize)]
+    enum Reply {
+        Differs(u64),
+    }
+    // The first hint equals server 1's term, and the second equals the term that it reaches next.
+    let truth = recording_from_script(
+        "5 state 1 3; 10 2>1 append 3 4/1 no; 20 2>1 append 3 5/1 no; 30 state 1 4",
+    );
+    let read = encode_and_decode(&truth, |rpc| {
+        encode_with_reply(rpc, &Reply::Differs(rpc.index.unwrap() - 1))
+    });
+    assert_eq!(read.rpcs[1].reply_term, None);
+}
+
+#[test]
 fn variant_name_gives_the_verdict_if_the_leader_never_reacts_to_it() {
     // A leader with a bug repeats one request, so its behavior says nothing about the reply.
     let truth = recording_from_script("5 0>1 vote 1 0/0 yes; 10*30+100 0>1 append 1 3/1 no");
