@@ -482,7 +482,7 @@ impl<'a> LogEvidence<'a> {
             if self.received_commit[server] >= index {
                 return None;
             }
-            return Some(self.diagnose_commit_without_majority(analysis, server, cause, index));
+            return Some(self.diagnose_early_commit(analysis, server, cause, index, None));
         };
 
         // The entry may be committed. A leader of `commit_term` or later has the right entry, but a
@@ -508,6 +508,14 @@ impl<'a> LogEvidence<'a> {
         };
         if matched_index >= index || analysis.rpcs.iter().any(may_have_matched) {
             return None;
+        }
+        // A former leader that never heard of this commit must have counted the replicas itself.
+        if self.last_leader_request[server].is_some()
+            && self.received_commit[server] < index
+            && !self.has_unknown_commit[server]
+        {
+            let commit_term = Some(commit_term);
+            return Some(self.diagnose_early_commit(analysis, server, cause, index, commit_term));
         }
         let rpc = analysis
             .rpcs
@@ -545,17 +553,19 @@ impl<'a> LogEvidence<'a> {
         Some(diagnosis)
     }
 
-    /// Explains why `server` could not have committed entry `index` yet.
-    fn diagnose_commit_without_majority(
+    /// Explains why `server` could not have committed entry `index` yet. `commit_term` is the
+    /// first term in which another leader may have committed that index, unknown to `server`.
+    fn diagnose_early_commit(
         &self,
         analysis: &Analysis<'a>,
         server: usize,
         cause: Citation,
         index: u64,
+        commit_term: Option<u64>,
     ) -> Diagnosis {
         let follower_count = self
             .max_replicated
-            .iter()
+            .range(..commit_term.unwrap_or(u64::MAX))
             .map(|(_, indexes)| indexes.iter().filter(|last| **last >= index).count())
             .max()
             .unwrap_or(0);
@@ -591,8 +601,12 @@ impl<'a> LogEvidence<'a> {
                 .note("no entry from the leader's own term was on a majority yet".to_string())
                 .help("advance commitIndex to N only if log[N].term equals currentTerm");
         }
+        let no_leader = match commit_term {
+            Some(term) => format!("no leader before term {term}"),
+            None => "no leader".to_string(),
+        };
         let replicas = format!(
-            "no leader had replicated entry {index} on more than {} of the {} servers",
+            "{no_leader} had replicated entry {index} on more than {} of the {} servers",
             follower_count + 1,
             analysis.servers.count
         );

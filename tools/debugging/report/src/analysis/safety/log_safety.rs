@@ -645,18 +645,11 @@ fn check_applied_entry(
     let is_commit_from_elsewhere = |(rpc, commit): (&RaftRpc, u64)| {
         commit >= index && (rpc.from, rpc.term) != (append.from, append.term)
     };
-    let may_commit_as_leader = |rpc: &RaftRpc| {
-        rpc.from == server
-            && rpc.is_from_leader()
-            && rpc.sent <= at
-            && (rpc.commit >= Some(index)
-                || (rpc.last_index() >= Some(index) && rpc.may_have_succeeded_by(at)))
-    };
     if received_requests().any(may_restore_entry)
         || analysis
             .received_commit_indexes(server, at)
             .any(is_commit_from_elsewhere)
-        || analysis.rpcs.iter().any(may_commit_as_leader)
+        || may_have_committed_as_leader(analysis, apply)
     {
         return None;
     }
@@ -696,6 +689,30 @@ fn check_applied_entry(
         )
         .with_context(restart);
     Some(diagnosis)
+}
+
+/// Whether a server may have committed the entry of `apply` while it was the leader, rightly or not.
+///
+/// Each further follower that accepts the entry may make it do so. Its next request then shows
+/// whether it did.
+fn may_have_committed_as_leader(analysis: &Analysis<'_>, apply: &CommandEvent) -> bool {
+    let requests = || {
+        let rpcs = analysis.rpcs.iter();
+        rpcs.filter(|rpc| rpc.from == apply.server && rpc.is_from_leader() && rpc.sent <= apply.at)
+    };
+    let index = Some(apply.index);
+    if requests().any(|rpc| rpc.commit >= index) {
+        return true;
+    }
+    let mut first_acceptances = VecMap::default();
+    for rpc in requests() {
+        if rpc.last_index() >= index && rpc.may_have_succeeded_by(apply.at) {
+            first_acceptances.get_or_insert_with((rpc.term, rpc.to), || rpc.ended);
+        }
+    }
+    first_acceptances.iter().any(|&((term, _), ended)| {
+        !requests().any(|rpc| rpc.term == term && rpc.commit.is_some() && Some(rpc.sent) > ended)
+    })
 }
 
 /// Returns a diagnosis if a server replaced an entry, restarted, and then applied the old entry

@@ -151,8 +151,8 @@ fn may_have_committed(
 pub(super) fn diagnose_wrong_rejection(analysis: &Analysis<'_>, rpc: &RaftRpc) -> Diagnosis {
     let follower = rpc.to;
     let summary = format!(
-        "wrong rejection. Server {follower} rejected AppendEntries that should \
-                           match its log."
+        "lost entry or wrong rejection. Server {follower} rejected AppendEntries that should \
+         match its log."
     );
     let rule = "a follower rejects AppendEntries only for an older term or a mismatch at \
                 prevLogIndex (Figure 2, AppendEntries)";
