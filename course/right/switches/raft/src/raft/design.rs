@@ -5,9 +5,12 @@ use rand::{random, random_range, random_ratio};
 use std::sync::LazyLock;
 
 /// The design of every server and clerk in this process. A simulation's seed decides all random
-/// numbers, so it also decides the design.
+/// numbers, so it also decides the design, unless the variable `PLAIN_DESIGN` is set.
 pub static DESIGN: LazyLock<Design> = LazyLock::new(|| {
-    let design = choose().with_prerequisites();
+    let design = match std::env::var_os("PLAIN_DESIGN") {
+        Some(_) => Design::MODEL,
+        None => choose().with_prerequisites(),
+    };
     println!("{design:?}");
     design
 });
@@ -88,8 +91,7 @@ pub struct Design {
     pub snapshot_chunks: usize,
     /// Whether a leader sends the entries after a snapshot while that snapshot is in flight.
     pub appends_during_snapshot: bool,
-    /// Whether a follower rejects an AppendEntries that starts before its own log does.
-    pub rejects_appends_inside_snapshot: bool,
+    pub append_inside_snapshot: AppendInsideSnapshot,
     pub snapshot_delivery_delay_ms: u64,
     /// Whether Raft delivers the service's own snapshot back to it, if that is still its state.
     pub echoes_snapshots: bool,
@@ -162,6 +164,16 @@ pub enum Backup {
     Exponential,
 }
 
+/// What a follower does with an AppendEntries that starts before its own log does.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum AppendInsideSnapshot {
+    /// It appends the entries that follow its snapshot.
+    Accepts,
+    Rejects,
+    /// It ignores the entries, and acknowledges only its committed ones, as etcd does.
+    ReportsCommitIndex,
+}
+
 /// How a get is made linearizable.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Reads {
@@ -207,7 +219,7 @@ impl Design {
         adds_snapshot_header: false,
         snapshot_chunks: 1,
         appends_during_snapshot: false,
-        rejects_appends_inside_snapshot: false,
+        append_inside_snapshot: AppendInsideSnapshot::Accepts,
         snapshot_delivery_delay_ms: 0,
         echoes_snapshots: false,
         retained_log_bytes: 0,
@@ -286,7 +298,11 @@ impl Design {
             adds_snapshot_header: random_ratio(1, 4),
             snapshot_chunks: pick(&[1, 1, 1, 3]),
             appends_during_snapshot: random(),
-            rejects_appends_inside_snapshot: random(),
+            append_inside_snapshot: pick(&[
+                AppendInsideSnapshot::Accepts,
+                AppendInsideSnapshot::Rejects,
+                AppendInsideSnapshot::ReportsCommitIndex,
+            ]),
             snapshot_delivery_delay_ms: pick(&[0, 0, 30]),
             echoes_snapshots: random_ratio(1, 4),
             retained_log_bytes: pick(&[0, 0, 400]),
@@ -331,6 +347,12 @@ impl Design {
         if self.snapshot_chunks > 1 {
             // The adapters cannot translate chunks.
             self.wire_format = "figure-2";
+        }
+        if self.append_inside_snapshot == AppendInsideSnapshot::ReportsCommitIndex
+            && matches!(self.wire_format, "enum-replies" | "one-raft-rpc")
+        {
+            // In these formats, a successful reply has no index.
+            self.append_inside_snapshot = AppendInsideSnapshot::Accepts;
         }
         self
     }

@@ -3,7 +3,7 @@
 use super::design::{BlankEntry, DESIGN};
 use super::replication::Progress;
 use super::rpc::{PreVoteArgs, RequestVoteArgs, RequestVoteReply};
-use super::{Raft, Role, State};
+use super::{Bug, Raft, Role, State};
 use labgob::Bytes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,6 +40,9 @@ impl State {
     }
 
     fn is_up_to_date(&self, args: &RequestVoteArgs) -> bool {
+        if Bug::VoteByLength.is_planted() {
+            return args.last_log_index >= self.log.last_index();
+        }
         (args.last_log_term, args.last_log_index) >= (self.log.last_term(), self.log.last_index())
     }
 
@@ -67,11 +70,13 @@ impl Raft {
     /// Checks the term of a leader's request, and follows that leader unless it is out of date.
     pub(super) fn accept_leader(&self, state: &mut State, term: u64) -> bool {
         self.observe_term(state, term);
-        if term < state.current_term {
+        if term < state.current_term && !Bug::OldTermAccepted.is_planted() {
             return false;
         }
         state.become_follower();
-        state.reset_election_timer();
+        if !Bug::TimerNotReset.is_planted() {
+            state.reset_election_timer();
+        }
         state.leader_contact_time = Instant::now();
         true
     }

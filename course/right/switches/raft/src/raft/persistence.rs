@@ -2,7 +2,7 @@
 
 use super::design::DESIGN;
 use super::log::{Entry, Log};
-use super::{Raft, State};
+use super::{Bug, Raft, State};
 use labgob::{Bytes, LabDecoder, LabEncoder};
 use serde::{Deserialize, Serialize};
 
@@ -62,7 +62,9 @@ impl State {
         let first_index = self.log.first_index();
         let header = Header {
             current_term: self.current_term,
-            voted_for: self.voted_for,
+            voted_for: self
+                .voted_for
+                .filter(|_| !Bug::VoteNotPersisted.is_planted()),
             snapshot_index: self.snapshot_index,
             first_index,
             first_service_index: self.log.service_index(first_index),

@@ -1,10 +1,10 @@
 //! AppendEntries, and committing entries.
 
-use super::design::{Backup, DESIGN};
+use super::design::{AppendInsideSnapshot, Backup, DESIGN};
 use super::log::{Entry, Log};
 use super::rpc::{AppendEntriesArgs, AppendEntriesReply};
 use super::snapshots::Transfer;
-use super::{Raft, State};
+use super::{Bug, Raft, State};
 use labgob::Bytes;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -156,12 +156,19 @@ impl Raft {
         progress.answered_send_time = progress.answered_send_time.max(Some(sent.time));
         progress.answered_read_count = progress.answered_read_count.max(sent.read_count);
         self.reply_received.notify_all();
-        if reply.success {
+        if reply.success && reply.conflict_index == 0 {
             return self.record_match(state, peer, sent.last_index);
         }
-        if reply.conflict_index > sent.prev_log_index + 1 {
+        if reply.success || reply.conflict_index > sent.prev_log_index + 1 {
             // The request started inside the follower's snapshot, which has only committed entries.
             return self.record_match(state, peer, reply.conflict_index - 1);
+        }
+        if Bug::NoBackup.is_planted() {
+            return;
+        }
+        if Bug::AppendTruncates.is_planted() && sent.prev_log_index <= progress.match_index {
+            // Wait for a heartbeat, because a flood of retries takes long to simulate.
+            progress.in_flight = true;
         }
         // A delayed rejection must not undo any progress since its request.
         if sent.prev_log_index > progress.match_index && sent.prev_log_index < progress.next_index {
@@ -183,7 +190,11 @@ impl Raft {
     }
 
     fn advance_commit_index(&self, state: &mut State) {
-        let index = self.majority_value(state, state.persisted_index, |p| p.match_index);
+        let mut replicas = self.majority();
+        if Bug::CommitWithMinority.is_planted() {
+            replicas -= 1;
+        }
+        let index = self.quorum_value(state, replicas, state.persisted_index, |p| p.match_index);
         if index > state.commit_index && state.log.term_at(index) == state.current_term {
             self.commit_up_to(state, index);
         }
@@ -205,12 +216,31 @@ impl Raft {
             return;
         }
         let first_index = state.log.first_index();
-        if DESIGN.rejects_appends_inside_snapshot && args.prev_log_index < first_index {
-            reply.conflict_index = first_index + 1;
-            return;
+        if args.prev_log_index < first_index {
+            match DESIGN.append_inside_snapshot {
+                AppendInsideSnapshot::Accepts => {}
+                AppendInsideSnapshot::Rejects => {
+                    reply.conflict_index = first_index + 1;
+                    return;
+                }
+                AppendInsideSnapshot::ReportsCommitIndex => {
+                    reply.success = true;
+                    reply.conflict_index = state.commit_index + 1;
+                    return;
+                }
+            }
         }
-        if !state.log.has_entry(args.prev_log_index, args.prev_log_term) {
+        let is_match = if Bug::PrevTermIgnored.is_planted() {
+            args.prev_log_index <= state.log.last_index()
+        } else {
+            state.log.has_entry(args.prev_log_index, args.prev_log_term)
+        };
+        if !is_match {
             return describe_conflict(state, args.prev_log_index, reply);
+        }
+        if Bug::AppendTruncates.is_planted() && args.prev_log_index >= state.snapshot_index {
+            state.log.truncate(args.prev_log_index + 1);
+            self.persist(state);
         }
         for (index, entry) in (args.prev_log_index + 1..).zip(&args.entries) {
             if state.log.has_entry(index, entry.term) {
@@ -222,7 +252,9 @@ impl Raft {
             }
             state.log.push(entry.clone());
         }
-        self.persist_new_entries(state);
+        if !Bug::AppendNotPersisted.is_planted() {
+            self.persist_new_entries(state);
+        }
         let last_new_index = args.prev_log_index + args.entries.len();
         self.commit_up_to(state, args.leader_commit.min(last_new_index));
         reply.success = true;

@@ -4,7 +4,7 @@
 use super::design::DESIGN;
 use super::log::Entry;
 use super::wire::{Arguments, WireEnd};
-use super::{Raft, State};
+use super::{Bug, Raft, State};
 use crossbeam_channel::{Sender, unbounded};
 use labgob::Bytes;
 use labrpc::ClientEnd;
@@ -44,7 +44,7 @@ pub(crate) struct AppendEntriesArgs {
 pub(crate) struct AppendEntriesReply {
     pub term: u64,
     pub success: bool,
-    /// The index that the leader should try next.
+    /// The index that the leader should try next. It is 0 if the whole request succeeded.
     pub conflict_index: usize,
     /// The follower's term at `prev_log_index`, if it has that entry.
     pub conflict_term: Option<u64>,
@@ -92,12 +92,20 @@ type WrapReply<R> = Box<dyn FnOnce(Option<R>) -> FinishedCall + Send>;
 pub(super) trait Request: Clone + Send + 'static {
     type Reply: Send + 'static;
 
+    /// Sends the request, and waits for the reply.
+    fn call(&self, end: &ClientEnd) -> Option<Self::Reply>;
+
     /// Like [`ClientEnd::go_to`].
     fn go_to(&self, end: &ClientEnd, done: &Sender<FinishedCall>, wrap: WrapReply<Self::Reply>);
 }
 
-impl<A: Arguments<Reply: Send> + Send + 'static> Request for A {
+impl<A: Arguments<Reply: Default + Send> + Send + 'static> Request for A {
     type Reply = A::Reply;
+
+    fn call(&self, end: &ClientEnd) -> Option<Self::Reply> {
+        let mut reply = Self::Reply::default();
+        end.wire_call(self, &mut reply).then_some(reply)
+    }
 
     fn go_to(&self, end: &ClientEnd, done: &Sender<FinishedCall>, wrap: WrapReply<Self::Reply>) {
         end.wire_go_to(self, done, wrap);
@@ -107,6 +115,11 @@ impl<A: Arguments<Reply: Send> + Send + 'static> Request for A {
 impl Request for PreVoteArgs {
     type Reply = RequestVoteReply;
 
+    fn call(&self, end: &ClientEnd) -> Option<Self::Reply> {
+        let mut reply = Self::Reply::default();
+        end.call("Raft.PreVote", self, &mut reply).then_some(reply)
+    }
+
     fn go_to(&self, end: &ClientEnd, done: &Sender<FinishedCall>, wrap: WrapReply<Self::Reply>) {
         end.go_to("Raft.PreVote", self, done, wrap);
     }
@@ -114,6 +127,12 @@ impl Request for PreVoteArgs {
 
 impl Request for ChunkArgs {
     type Reply = ChunkReply;
+
+    fn call(&self, end: &ClientEnd) -> Option<Self::Reply> {
+        let mut reply = Self::Reply::default();
+        end.call("Raft.InstallSnapshot", self, &mut reply)
+            .then_some(reply)
+    }
 
     fn go_to(&self, end: &ClientEnd, done: &Sender<FinishedCall>, wrap: WrapReply<Self::Reply>) {
         end.go_to("Raft.InstallSnapshot", self, done, wrap);
@@ -131,6 +150,12 @@ impl Raft {
     ) {
         let wrap: WrapReply<A::Reply> =
             Box::new(|reply| Box::new(|rf| on_reply(rf, &mut rf.state.lock(), reply)));
+        if Bug::LockAcrossRpc.is_planted() {
+            // Every caller holds the lock.
+            let reply = args.call(&self.peers[peer]);
+            let _ = self.finished_calls.send(wrap(reply));
+            return;
+        }
         let rf = self.clone();
         if DESIGN.handles_replies_in_closure {
             let handle_now: WrapReply<A::Reply> = Box::new(move |reply| {

@@ -3,7 +3,7 @@
 use super::design::DESIGN;
 use super::log::Log;
 use super::rpc::{ChunkArgs, ChunkReply, InstallSnapshotArgs, InstallSnapshotReply};
-use super::{Raft, State};
+use super::{Bug, Raft, State};
 use labgob::Bytes;
 use std::sync::Arc;
 use std::time::Instant;
@@ -219,6 +219,9 @@ impl Raft {
         }
         state.snapshot_index = index;
         self.persist_with_snapshot(state, snapshot);
+        if Bug::SnapshotNotDelivered.is_planted() {
+            state.last_applied = index;
+        }
         self.commit_up_to(state, index);
     }
 }
