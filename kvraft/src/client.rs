@@ -65,16 +65,16 @@ impl Clerk {
 
     /// Replaces a key's value. Retries until it succeeds, but takes effect exactly once.
     pub fn put(&mut self, key: &str, value: &str) {
-        self.put_append(PutOrAppend::Put, key, value);
+        self.put_append(key, value, PutOrAppend::Put);
     }
 
     /// Appends to a key's value, or acts like `put` if the key does not exist. Retries until it
     /// succeeds, but takes effect exactly once.
     pub fn append(&mut self, key: &str, value: &str) {
-        self.put_append(PutOrAppend::Append, key, value);
+        self.put_append(key, value, PutOrAppend::Append);
     }
 
-    fn put_append(&mut self, op: PutOrAppend, key: &str, value: &str) {
+    fn put_append(&mut self, key: &str, value: &str, op: PutOrAppend) {
         let args = PutAppendArgs {
             id: self.next_id(),
             op,
