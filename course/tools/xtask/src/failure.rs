@@ -118,7 +118,9 @@ pub fn find_failure(context: &Context<'_>, mutant: &Solution) -> Result<Option<F
 fn simulate_listed_tests(context: &Context<'_>, mutant: &Solution) -> Result<Option<Failure>> {
     let settings = context.settings;
     let seed_count = settings.seed_count.unwrap_or(DEFAULT_SEED_COUNT);
-    for strategy in STRATEGIES {
+    // Each strategy gets seeds of its own, because a seed also chooses the timeouts and the faults.
+    for (round, strategy) in (0..).zip(STRATEGIES) {
+        let first_seed = settings.first_seed + round * seed_count;
         for test in mutant.tests.iter().filter(|test| test.is_in_handout()) {
             let options = [&QUICK_BUILD[..], &test.cargo_options()].concat();
             let name = &test.name;
@@ -127,7 +129,7 @@ fn simulate_listed_tests(context: &Context<'_>, mutant: &Solution) -> Result<Opt
                 context.shell,
                 "cargo test -q {options...} -- --exact {name}"
             );
-            let command = with_simulation(command, settings.first_seed, seed_count);
+            let command = with_simulation(command, first_seed, seed_count);
             let output = context.capture(command.env("LAB_STRATEGY", strategy))?;
             if output.is_success() {
                 continue;
