@@ -1,46 +1,19 @@
 //! Writes a test's log file and failure report, and removes old ones.
 
 use crate::analysis::inference::Analysis;
-use crate::failure::Failure;
+use crate::failure::{Artifacts, Failure};
 use crate::log_file::format_log_file;
 use crate::page;
 use crate::report_input::ReportInput;
 use anyhow::{Context, Result};
-use serde::{Deserialize, Serialize};
+use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
-use std::{fmt, fs};
 
 /// How many seeds of one simulated test keep their log file and failure report. The oldest files
 /// are removed.
 const MAX_SEEDS_PER_TEST: usize = 5;
-
-/// The paths of a test's log file and failure report, or the reason why they were not written.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Artifacts {
-    /// Both files were written.
-    Drawn {
-        /// The path of the log file.
-        log: String,
-        /// The path of the failure report, which is an HTML file.
-        picture: String,
-    },
-    /// A file could not be written.
-    NotDrawn {
-        /// The error message.
-        why: String,
-    },
-}
-
-impl fmt::Display for Artifacts {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Artifacts::Drawn { log, picture } => write!(f, "  log: {log}\n  picture: {picture}"),
-            Artifacts::NotDrawn { why } => write!(f, "  no failure report: {why}"),
-        }
-    }
-}
 
 /// Writes the log file and the failure report of the current test.
 pub fn write_artifacts(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Artifacts {

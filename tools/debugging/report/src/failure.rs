@@ -1,4 +1,13 @@
 //! A test's failure. It stays data, also between processes, until it is displayed.
+//!
+//! A test's `assert!` or a solution's `panic!` can only supply text. This module alone reads the
+//! optional prefixes of such a message:
+//!
+//! ```text
+//! LABEL: the rest of the headline
+//! Why: the diagnosis
+//!   help: what to check
+//! ```
 
 use crate::analysis::diagnosis::{DIAGNOSIS_PREFIX, Diagnosis};
 use crate::analysis::text::wrap_line;
@@ -21,6 +30,15 @@ const ALSO_SEEN_PREFIX: &str = "Also seen: ";
 const SUSPECTED_SERVICE_HINT: &str = "  note: the RPCs between the servers show no bug in Raft
   help: look in kvraft first, and then at the messages that Raft sends on the apply channel";
 
+/// The start of a line in which a test's message says what to check.
+const HELP_PREFIX: &str = "  help: ";
+
+/// How many lines of details a test's message keeps next to a diagnosis.
+const MAX_DETAIL_LINES: usize = 2;
+
+/// The length at which a [`Failure::label`] is cut off, because a headline can have any length.
+const MAX_LABEL_CHARS: usize = 400;
+
 /// What ended a test.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -34,6 +52,10 @@ pub enum FailureKind {
     Timeout,
     /// Threads were deadlocked, or the simulator could not go on.
     Hang,
+    /// Operations took too long, but their results were correct.
+    Slow,
+    /// The test's process gave no result.
+    Unreported,
 }
 
 /// A diagnosis in its final wording.
@@ -66,6 +88,32 @@ impl From<&Diagnosis> for Explanation {
     }
 }
 
+/// The paths of a test's log file and failure report, or the reason why they were not written.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Artifacts {
+    /// Both files were written.
+    Drawn {
+        /// The path of the log file.
+        log: String,
+        /// The path of the failure report, which is an HTML file.
+        picture: String,
+    },
+    /// A file could not be written.
+    NotDrawn {
+        /// The error message.
+        why: String,
+    },
+}
+
+impl fmt::Display for Artifacts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Artifacts::Drawn { log, picture } => write!(f, "  log: {log}\n  picture: {picture}"),
+            Artifacts::NotDrawn { why } => write!(f, "  no failure report: {why}"),
+        }
+    }
+}
+
 /// Why a test failed. It displays as the whole message, with its parts in the order of the fields.
 /// A part may have several lines, or be empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,14 +137,26 @@ pub struct Failure {
     pub events: String,
     /// The kind of bug, if a checker made the diagnosis. It is not displayed.
     pub mistake: Option<Mistake>,
+    /// The first line of the original message up to its first colon, such as "Election Safety".
+    /// It is displayed only as part of the headline.
+    pub label: String,
+    /// The test's earlier warnings. They are not displayed, because the test has printed them.
+    pub warnings: Vec<String>,
+    /// The log file and the failure report, if the test tried to write them. They are displayed
+    /// separately, because they are written after the message is printed.
+    pub files: Option<Artifacts>,
 }
 
 impl Failure {
     /// Creates a failure whose headline is the first line of `message`. The rest are its details.
     pub fn new(kind: FailureKind, message: &str) -> Failure {
         let (headline, details) = split_first_line(message.trim_end());
+        let label = headline
+            .split_once(": ")
+            .map_or(headline, |(label, _)| label);
         Failure {
             kind,
+            label: label.chars().take(MAX_LABEL_CHARS).collect(),
             headline: headline.to_string(),
             details: details.to_string(),
             ..Failure::default()
@@ -114,6 +174,15 @@ impl Failure {
         failure
     }
 
+    /// Creates the failure for a panic outside the test's own files.
+    pub fn from_panic(thread: &str, message: &str) -> Failure {
+        Failure {
+            kind: FailureKind::Panic,
+            label: Failure::from_message(message).label,
+            ..Failure::from_message(&format!("thread \"{thread}\": {message}"))
+        }
+    }
+
     /// Sets the diagnosis.
     pub fn with_diagnosis(mut self, diagnosis: Option<&Diagnosis>) -> Failure {
         self.diagnosis = diagnosis.map(Explanation::from);
@@ -123,6 +192,15 @@ impl Failure {
     /// Adds lines after the other details.
     pub fn add_details(&mut self, lines: &str) {
         self.details = join_parts(&[&self.details, lines.trim_end()]);
+    }
+
+    /// Keeps only the first details and the test's help, because a diagnosis says more than the
+    /// rest.
+    pub fn shorten_details(&mut self) {
+        let mut lines = self.details.lines();
+        let mut kept = Vec::from_iter(lines.by_ref().take(MAX_DETAIL_LINES));
+        kept.extend(lines.filter(|line| line.starts_with(HELP_PREFIX)));
+        self.details = kept.join("\n");
     }
 
     /// Adds what the checkers found. A failure that already has a diagnosis keeps it.

@@ -30,7 +30,7 @@ mod test_result;
 
 pub use launcher::{Launcher, TrustLevel};
 pub use ordered_runner::{OrderedResults, OrderedRunner};
-pub use outcome::{FailureSummary, TestOutcome, TestWarning};
+pub use outcome::{FailureSummary, PrintedFailure, TestOutcome, TestWarning};
 pub use run_options::RunOptions;
 pub use runner::{TestRun, run_test, run_test_with_details};
 pub use seed_runner::random_seed;
@@ -294,7 +294,7 @@ fn real_time_case(
     TestCase::new(name, move || {
         // `libtest` has just printed "test test_basic_3a ... ", but the title needs its own line.
         println!();
-        let (outcome, _) = runner.finish_next_test();
+        let outcome = runner.finish_next_test().outcome;
         assert_eq!(
             outcome.test, name,
             "the cases must run in the runner's order"

@@ -223,6 +223,25 @@ fn child_that_prints_forever_is_killed_at_the_limit() {
 }
 
 #[test]
+fn failure_arrives_as_data_with_its_place_in_the_output() {
+    let mut output = Vec::new();
+    let run = graded_run_of_sample("warns_and_fails");
+    let test = harness::run_test_with_details(run, &mut |bytes| output.extend_from_slice(bytes));
+    let output = String::from_utf8(output).unwrap();
+    let (printed, result) = output.split_at(test.failure_offset);
+    assert_eq!(
+        printed,
+        "Test: sample ...\n  ... FAILED to send\nwarning: term changed\n"
+    );
+    assert!(result.starts_with("  ... FAILED after"), "{result:?}");
+
+    let failure = test.failure.unwrap();
+    assert_eq!(failure.label, "Order");
+    assert_eq!(failure.diagnosis.unwrap().summary, "a lost entry");
+    assert_eq!(failure.warnings, ["term changed"]);
+}
+
+#[test]
 fn oversized_failure_message_is_truncated_instead_of_lost() {
     let (result, _) = run_and_capture(graded_run_of_sample("panics_at_length"));
     let Err(TestFailure::Failed { message, .. }) = result else {

@@ -2,7 +2,7 @@
 
 use super::output::write_stdout;
 use super::{ipc, lock_ignoring_poison};
-use crate::protocol::{ChildMessage, format_warning};
+use crate::protocol::{ChildMessage, RunRequest, format_warning};
 use crate::terminal::wrap_message;
 use lines::PassedLine;
 use std::sync::{Mutex, MutexGuard};
@@ -14,7 +14,13 @@ static PASSED_LINE: Mutex<Option<PassedLine>> = Mutex::new(None);
 /// Records the test's title and prints it as the Go lab does: "Test: one client (3A) ...".
 pub fn begin_test(title: &str) {
     record::set_title(title);
-    println!("{title} ...");
+    let line = format!("{title} ...");
+    println!("{line}");
+    sim::unsimulated(|| {
+        if ipc::request().is_some_and(RunRequest::wants_report) {
+            ipc::send_to_parent(ChildMessage::TitleLine(line));
+        }
+    });
 }
 
 /// Declares that the test has passed its checks. `line` is printed after the test function returns.

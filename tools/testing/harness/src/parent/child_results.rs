@@ -9,6 +9,9 @@ use std::time::Duration;
 /// The maximum number of warnings to keep, because the code under test can send any number.
 const MAX_WARNINGS: usize = 4;
 
+/// The same for titles.
+const MAX_TITLES: usize = 16;
+
 /// A test result, as the child reported it.
 pub(super) enum ReportedResult {
     Passed(Option<PassedLine>),
@@ -39,6 +42,7 @@ pub(super) struct ChildResults {
     pub(super) leak_warning: Option<String>,
     pub(super) cpu_time: Option<Duration>,
     pub(super) metrics: Option<String>,
+    pub(super) title_lines: Vec<String>,
     pub(super) actions: Steps,
     pub(super) artifacts: Option<Artifacts>,
 }
@@ -100,6 +104,10 @@ impl ChildResults {
                 self.late_panic.get_or_insert(text);
             }
             ChildMessage::Metrics { metrics } => self.metrics = Some(metrics),
+            ChildMessage::TitleLine(line) => {
+                self.title_lines.push(line);
+                self.title_lines.truncate(MAX_TITLES);
+            }
             ChildMessage::Actions(actions) => self.actions = actions,
             ChildMessage::Artifacts(artifacts) => self.artifacts = Some(artifacts),
         }

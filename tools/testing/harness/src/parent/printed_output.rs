@@ -1,8 +1,9 @@
-//! Copies what the code under test printed, as with `println!`, to the end of the test's log file.
+//! Separates what the code under test printed, as with `println!`, from the test's result, and
+//! copies it to the end of the test's log file.
 //!
 //! The child writes the log file, but only the parent sees that output.
 
-use crate::terminal::FAILED_LINE_PREFIX;
+use crate::protocol::RESULT_SEPARATOR;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write};
@@ -11,30 +12,56 @@ use std::path::Path;
 /// How much of the newest output is kept.
 const MAX_KEPT_BYTES: usize = 4 << 20;
 
-/// The start of the line with which a test reports that it passed.
-const PASSED_LINE_PREFIX: &str = "  ... Passed";
-
 const LOG_SECTION_HEADING: &str =
     "# Output of println! (dprintf! would add the time and the server):";
 
-/// The newest output of a child.
-#[derive(Default)]
+/// The output of a child before its result.
 pub(super) struct PrintedOutput {
+    /// The newest part of the output.
     bytes: VecDeque<u8>,
     dropped_bytes: usize,
+    max_kept_bytes: usize,
+    has_result_begun: bool,
 }
 
 impl PrintedOutput {
-    pub(super) fn push(&mut self, bytes: &[u8]) {
+    /// Without a log file, the output is only counted.
+    pub(super) fn new(has_log: bool) -> PrintedOutput {
+        PrintedOutput {
+            bytes: VecDeque::new(),
+            dropped_bytes: 0,
+            max_kept_bytes: if has_log { MAX_KEPT_BYTES } else { 0 },
+            has_result_begun: false,
+        }
+    }
+
+    /// Handles the child's next line, and returns it without any [`RESULT_SEPARATOR`].
+    pub(super) fn handle_line<'a>(&mut self, line: &'a [u8]) -> &'a [u8] {
+        // The separator follows an unfinished `print!` on the same line.
+        let before_separator = line.strip_suffix(RESULT_SEPARATOR.as_bytes());
+        let text = before_separator.unwrap_or(line);
+        if !self.has_result_begun {
+            self.push(text);
+            self.has_result_begun = before_separator.is_some();
+        }
+        text
+    }
+
+    /// Returns how many bytes the child printed before its result.
+    pub(super) fn byte_count(&self) -> usize {
+        self.dropped_bytes + self.bytes.len()
+    }
+
+    fn push(&mut self, bytes: &[u8]) {
         self.bytes.extend(bytes);
-        let excess = self.bytes.len().saturating_sub(MAX_KEPT_BYTES);
+        let excess = self.bytes.len().saturating_sub(self.max_kept_bytes);
         self.bytes.drain(..excess);
         self.dropped_bytes += excess;
     }
 
-    /// Appends the output to a log file, unless the harness printed all of it.
-    pub(super) fn append_to_log(self, log: &Path) -> io::Result<()> {
-        match self.into_log_section() {
+    /// Appends the output to a log file, unless it consists only of `title_lines`.
+    pub(super) fn append_to_log(self, log: &Path, title_lines: &[String]) -> io::Result<()> {
+        match self.into_log_section(title_lines) {
             Some(text) => File::options()
                 .append(true)
                 .open(log)?
@@ -43,21 +70,13 @@ impl PrintedOutput {
         }
     }
 
-    fn into_log_section(mut self) -> Option<String> {
+    fn into_log_section(mut self, title_lines: &[String]) -> Option<String> {
         let output = String::from_utf8_lossy(self.bytes.make_contiguous());
         let mut lines = String::new();
         for line in output.lines() {
-            // The result follows an unfinished `print!` on the same line.
-            let result_start = line
-                .find(FAILED_LINE_PREFIX)
-                .or(line.find(PASSED_LINE_PREFIX));
-            let printed = &line[..result_start.unwrap_or(line.len())];
-            if !printed.is_empty() && !is_from_harness(printed) {
-                lines += printed;
+            if !line.is_empty() && !title_lines.iter().any(|title| title == line) {
+                lines += line;
                 lines.push('\n');
-            }
-            if result_start.is_some() {
-                break;
             }
         }
         if lines.is_empty() {
@@ -72,32 +91,34 @@ impl PrintedOutput {
     }
 }
 
-/// Returns whether a line is the test's title, or the path of one of its files.
-fn is_from_harness(line: &str) -> bool {
-    let is_title = line.starts_with("Test") && line.ends_with(" ...");
-    is_title || line.starts_with("  log: ") || line.starts_with("  picture: ")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn log_section(output: &str) -> Option<String> {
-        let mut printed = PrintedOutput::default();
-        printed.push(output.as_bytes());
-        printed.into_log_section()
+        let mut printed = PrintedOutput::new(true);
+        for line in output.split_inclusive('\n') {
+            printed.handle_line(line.as_bytes());
+        }
+        printed.into_log_section(&["Test: x ...".to_string()])
     }
 
     #[test]
     fn title_and_result_are_left_out() {
+        let result = format!("{RESULT_SEPARATOR}  ... FAILED -- y\nWhy: z\n");
+        assert_eq!(log_section(&format!("Test: x ...\n{result}")), None);
         assert_eq!(
-            log_section("Test: x ...\n  ... FAILED -- y\nWhy: z\n"),
-            None
-        );
-        assert_eq!(log_section("Test: x ...\n  ... Passed -- 1\n"), None);
-        assert_eq!(
-            log_section("early\nTest: x ...\nunfinished  ... FAILED -- y\nWhy: z\n"),
+            log_section(&format!("early\nTest: x ...\nunfinished{result}")),
             Some(format!("{LOG_SECTION_HEADING}\nearly\nunfinished\n"))
+        );
+    }
+
+    #[test]
+    fn output_that_resembles_the_harness_is_kept() {
+        let output = "Testing the vote ...\n  log: [1, 2]\n  ... FAILED to send\nmore\n";
+        assert_eq!(
+            log_section(output),
+            Some(format!("{LOG_SECTION_HEADING}\n{output}"))
         );
     }
 

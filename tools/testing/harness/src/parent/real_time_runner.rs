@@ -5,7 +5,7 @@ use super::job_limit::max_real_time_tests;
 use super::launcher::TrustLevel;
 use super::leak_warning::LeakWarningLimit;
 use super::ordered_jobs::start_jobs;
-use super::outcome::{FailureSummary, TestOutcome, TestWarning};
+use super::outcome::{DetailedOutcome, FailureSummary, TestOutcome, TestWarning};
 use super::run_options::RunOptions;
 use super::runner::{self, ChildRun, HANG_REPORT_TIMEOUT};
 use super::test_binary::{TestBinary, launcher_for};
@@ -100,18 +100,12 @@ impl RealTimeRunner {
 
     /// Waits for the next test, and returns its outcome and its warnings. Unless the options ask
     /// for a quiet run, the test's output is printed as it arrives.
-    pub(super) fn finish_next_test(&self) -> (TestOutcome, Vec<TestWarning>) {
+    pub(super) fn finish_next_test(&self) -> DetailedOutcome {
         let tests = &self.shared.tests;
         let test = self.shared.current_test.load(Ordering::SeqCst);
         let name = tests.names[test];
         let mut output = Vec::new();
-        let on_output = &mut |bytes: &[u8]| {
-            if tests.options.is_quiet {
-                output.extend_from_slice(bytes);
-            } else {
-                write_stdout(bytes);
-            }
-        };
+        let mut printed_failure = None;
         let mut warnings = Vec::new();
         let mut failures = Vec::new();
         let mut run_count = 0;
@@ -119,7 +113,19 @@ impl RealTimeRunner {
             && (failures.is_empty() || tests.environment.keep_going)
         {
             run_count += 1;
+            let earlier_bytes = output.len();
+            let on_output = &mut |bytes: &[u8]| {
+                if tests.options.is_quiet {
+                    output.extend_from_slice(bytes);
+                } else {
+                    write_stdout(bytes);
+                }
+            };
             let run = self.finish_run(test, run_count, on_output);
+            if tests.options.is_quiet && printed_failure.is_none() {
+                let printed = run.child.test.printed_failure();
+                printed_failure = printed.map(|printed| printed.preceded_by(earlier_bytes));
+            }
             match run.child.test.result {
                 Ok(pass) => warnings.extend(pass.remarks),
                 Err(_) => failures.push(FailedRun {
@@ -148,7 +154,11 @@ impl RealTimeRunner {
             text,
             replay_command: String::new(),
         };
-        (outcome, warnings.into_iter().map(to_warning).collect())
+        DetailedOutcome {
+            outcome,
+            warnings: warnings.into_iter().map(to_warning).collect(),
+            printed_failure,
+        }
     }
 
     /// Waits for a run in the background, or makes the run now if there are none of those.

@@ -76,7 +76,8 @@ pub fn run_test(
     run_test_with_details(run, on_output).result
 }
 
-/// Like [`run_test`], but also tells whether a failure is a limit of the simulator.
+/// Like [`run_test`], but also returns a failure as data, and tells whether it is a limit of the
+/// simulator.
 pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedTest {
     let TestRun {
         launch: mut launcher,
@@ -151,6 +152,7 @@ fn simulate_and_record_failure(
         {
             finished.result = recorded.result;
             finished.failure = recorded.failure;
+            finished.failure_offset = recorded.failure_offset;
         }
     }
     on_output(&output);
@@ -247,12 +249,12 @@ pub(super) fn run_child(
         Ok(child) => child,
         Err(error) => return TestFailure::NotStarted(error).into(),
     };
-    let mut printed = request.wants_report().then(PrintedOutput::default);
-    let forward = &mut |bytes: &[u8]| {
-        if let Some(printed) = &mut printed {
-            printed.push(bytes);
+    let mut printed = PrintedOutput::new(request.wants_report());
+    let forward = &mut |line: &[u8]| {
+        let text = printed.handle_line(line);
+        if !text.is_empty() {
+            on_output(text);
         }
-        on_output(bytes);
     };
     let mut has_exited = wait_for_result(&mut child, started + limit, is_canceled, forward);
     if child.results.has_provisional_failure() && !request.is_untrusted {
@@ -265,9 +267,10 @@ pub(super) fn run_child(
     let status = child.kill_and_drain(forward);
 
     let mut results = child.results;
-    if let Some(printed) = printed
+    let result_offset = printed.byte_count();
+    if request.wants_report()
         && let Some(Artifacts::Drawn { log, .. }) = &results.artifacts
-        && let Err(error) = printed.append_to_log(Path::new(log))
+        && let Err(error) = printed.append_to_log(Path::new(log), &results.title_lines)
     {
         on_output(format!("warning: cannot add the test's output to {log}: {error}\n").as_bytes());
     }
@@ -313,14 +316,7 @@ pub(super) fn run_child(
         leak_warning: results.leak_warning.take(),
         unchecked_rule: results.unchecked_rule.take(),
         cpu_time: results.cpu_time.unwrap_or(started.elapsed()),
-        test: FinishedTest {
-            failure: match &result {
-                ReportedResult::Passed(_) => None,
-                ReportedResult::Failed { failure, .. } => Some(failure.clone()),
-            },
-            result: build_test_result(result, results, &request),
-            is_simulator_limit,
-        },
+        test: build_finished_test(result, result_offset, results, &request),
     }
 }
 
@@ -371,35 +367,51 @@ fn print_and_store_warning(
     results.warnings.push(warning);
 }
 
-/// Builds the return value of [`run_test`] from the child's pass or failure and its other messages,
-/// such as warnings and metrics.
-fn build_test_result(
+/// Combines the child's pass or failure with its other messages, such as warnings and metrics.
+/// `result_offset` is where the result begins in the output.
+fn build_finished_test(
     result: ReportedResult,
+    result_offset: usize,
     results: ChildResults,
     request: &RunRequest,
-) -> Result<TestPass, TestFailure> {
+) -> FinishedTest {
+    let is_simulator_limit = results.is_simulator_limit;
     match result {
         ReportedResult::Passed(line) => {
             let mut warnings = results.warnings;
             if request.lists_late_panic {
                 warnings.extend(results.late_panic);
             }
-            Ok(TestPass {
-                line,
-                remarks: warnings,
-                figures: results.metrics,
-            })
+            FinishedTest {
+                result: Ok(TestPass {
+                    line,
+                    remarks: warnings,
+                    figures: results.metrics,
+                }),
+                is_simulator_limit,
+                failure: None,
+                failure_offset: 0,
+            }
         }
         ReportedResult::Failed {
-            failure,
+            mut failure,
             out_of_threads,
-        } => Err(TestFailure::Failed {
-            message: failure.to_string(),
-            mistake: failure.mistake.map(Box::new),
+        } => {
+            failure.warnings = results.warnings;
             // An untrusted child writes no report, so any paths from it are forged.
-            drawing: results.artifacts.filter(|_| !request.is_untrusted),
-            acts: results.actions,
-            lacks_threads: out_of_threads,
-        }),
+            failure.files = results.artifacts.filter(|_| !request.is_untrusted);
+            FinishedTest {
+                result: Err(TestFailure::Failed {
+                    message: failure.to_string(),
+                    mistake: failure.mistake.clone().map(Box::new),
+                    drawing: failure.files.clone(),
+                    acts: results.actions,
+                    lacks_threads: out_of_threads,
+                }),
+                is_simulator_limit,
+                failure: Some(failure),
+                failure_offset: result_offset,
+            }
+        }
     }
 }

@@ -59,7 +59,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 76] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 77] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -78,6 +78,7 @@ const SAMPLE_TESTS: [harness::Test; 76] = sample_tests! {
     keeps_idle_workers calls_a_locked_server_between_entries panics_in_a_call_to_a_server
     panics_after_a_wakeup panics_later_in_each_run fails_late_and_replays_slowly
     partner_waits partner_signals panics_in_a_slow_kill never_checks_its_rule warns_with_some_seeds
+    warns_and_fails
     reports_slowly waits_for_a_stuck_handler
 };
 
@@ -1291,4 +1292,10 @@ fn pauses_a_server() {
         assert!(after > before + 50, "server 0 is still paused");
     }
     IS_FINISHED.store(true, Ordering::SeqCst);
+}
+
+fn warns_and_fails() {
+    println!("  ... FAILED to send");
+    harness::warn("term changed");
+    harness::fail("Order: a gap\nWhy: a lost entry");
 }
