@@ -1,6 +1,7 @@
 //! Runs trials on several threads until one fails.
 
 use crate::trial::Trial;
+use harness::Failure;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
@@ -23,31 +24,31 @@ pub(crate) struct BatchResult {
     pub(crate) failure: Option<FailedTrial>,
 }
 
-/// A trial and the message with which it failed.
+/// A trial and its failure.
 pub(crate) struct FailedTrial {
     /// The trial's position in its batch.
     pub(crate) number: u64,
     pub(crate) trial: Trial,
-    pub(crate) message: String,
+    pub(crate) failure: Failure,
 }
 
 impl TrialBatch<'_> {
     /// Runs trials until one fails or a limit is reached. If several fail, the result has the one
     /// with the lowest number, so it does not depend on which ended first.
     ///
-    /// `make_trial` gets consecutive numbers from 0. `run_trial` returns a message if the trial
-    /// fails. `on_pass` gets the number of trials that have passed so far.
+    /// `make_trial` gets consecutive numbers from 0. `run_trial` returns `None` if the trial
+    /// passes. `on_pass` gets the number of trials that have passed so far.
     pub(crate) fn run_until_failure(
         &self,
         make_trial: &(dyn Fn(u64) -> Trial + Sync),
-        run_trial: &(dyn Fn(&Trial) -> Option<String> + Sync),
+        run_trial: &(dyn Fn(&Trial) -> Option<Failure> + Sync),
         on_pass: &(dyn Fn(u64) + Sync),
     ) -> BatchResult {
         let next_number = AtomicU64::new(0);
         let passed_count = AtomicU64::new(0);
-        let failure = Mutex::new(None::<FailedTrial>);
+        let first_failed = Mutex::new(None::<FailedTrial>);
         let worker = || {
-            while failure.lock().is_none() && (self.clock)() < self.deadline {
+            while first_failed.lock().is_none() && (self.clock)() < self.deadline {
                 let number = next_number.fetch_add(1, Ordering::SeqCst);
                 if number >= self.max_trials {
                     return;
@@ -55,13 +56,16 @@ impl TrialBatch<'_> {
                 let trial = make_trial(number);
                 match run_trial(&trial) {
                     None => on_pass(passed_count.fetch_add(1, Ordering::SeqCst) + 1),
-                    Some(message) => {
-                        let mut failure = failure.lock();
-                        if failure.as_ref().is_none_or(|other| number < other.number) {
-                            *failure = Some(FailedTrial {
+                    Some(failure) => {
+                        let mut first_failed = first_failed.lock();
+                        if first_failed
+                            .as_ref()
+                            .is_none_or(|other| number < other.number)
+                        {
+                            *first_failed = Some(FailedTrial {
                                 number,
                                 trial,
-                                message,
+                                failure,
                             });
                         }
                     }
@@ -75,7 +79,7 @@ impl TrialBatch<'_> {
         });
         BatchResult {
             passed_count: passed_count.into_inner(),
-            failure: failure.into_inner(),
+            failure: first_failed.into_inner(),
         }
     }
 }

@@ -5,13 +5,14 @@ use crate::fault::Fault;
 use crate::runner::HuntTarget;
 use crate::scenario::Scenario;
 use crate::scenario_syntax::ParseScenarioError;
-use crate::search::{Search, SearchProgress, SearchResult};
-use crate::trial::{Trial, TrialOutcome};
+use crate::search::{FinishedSearch, Search, SearchProgress};
+use crate::trial::{FinishedTrial, Trial};
 use crate::trial_run::{TrialRun, current_scenario, poll_backoff};
 use crate::workload_gate::WorkloadMode;
-use cluster::{Incarnation, NodeDriver};
+use cluster::{Incarnation, NodeDriver, Steps};
 use harness::{SimulatedRun, TestFailure, TestPass};
-use std::time::Instant;
+use serde::{Deserialize, Serialize};
+use std::time::{Duration, Instant};
 
 // This is a re-export, because variants cannot be imported through a type alias.
 #[doc(hidden)]
@@ -172,5 +173,145 @@ impl TrialRun {
     #[deprecated(note = "renamed to `finish`")]
     pub fn end(self) {
         self.finish();
+    }
+}
+
+// These hold a failure as text. The lab itself passes a `harness::Failure`.
+
+#[doc(hidden)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct TrialOutcome {
+    pub failure: Option<String>,
+    pub judge: Option<String>,
+    pub warning: Option<String>,
+    pub acts: Steps,
+}
+
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct Failure {
+    pub first: Trial,
+    pub smallest: Trial,
+    pub message: String,
+}
+
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+pub struct SearchResult {
+    pub runs: u64,
+    pub took: Duration,
+    pub warning: Option<String>,
+    pub failure: Option<Failure>,
+}
+
+impl TrialOutcome {
+    pub fn from_test_result(
+        result: Result<TestPass, TestFailure>,
+        output: &[u8],
+    ) -> (TrialOutcome, Option<String>) {
+        let mut outcome = TrialOutcome::default();
+        let mut report_location = None;
+        match result {
+            Ok(pass) => outcome.warning = pass.remarks.into_iter().next(),
+            Err(TestFailure::Failed {
+                message,
+                mistake,
+                drawing,
+                acts,
+                ..
+            }) => {
+                outcome.failure = Some(message);
+                outcome.judge = mistake.map(|mistake| mistake.judge);
+                outcome.acts = acts;
+                report_location = drawing.map(|artifacts| artifacts.to_string());
+            }
+            Err(other) => {
+                outcome.failure = Some(format!("{other}\n{}", String::from_utf8_lossy(output)));
+            }
+        }
+        (outcome, report_location)
+    }
+}
+
+impl Search {
+    #[doc(hidden)]
+    pub fn run(
+        &self,
+        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
+        on_progress: &(dyn Fn(SearchProgress) + Sync),
+    ) -> SearchResult {
+        let run_trial = |trial: &Trial| to_finished_trial(run_trial(trial));
+        let search =
+            self.run_with_scripting(&run_trial, on_progress, &|_| Vec::new(), &Instant::now);
+        to_search_result(search)
+    }
+
+    #[doc(hidden)]
+    pub fn run_for_grading(
+        &self,
+        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
+    ) -> SearchResult {
+        to_search_result(self.find_for_grading(&|trial| to_finished_trial(run_trial(trial))))
+    }
+}
+
+fn to_finished_trial(outcome: TrialOutcome) -> FinishedTrial {
+    let to_failure = |message: String| {
+        let headline = message.lines().next().unwrap_or_default();
+        let panic = headline
+            .strip_prefix("thread \"")
+            .and_then(|rest| rest.split_once("\": "));
+        let mut failure = harness::Failure::from_message(panic.map_or(headline, |(_, text)| text));
+        // The caller gets its message back unchanged.
+        failure.headline = message;
+        failure
+    };
+    FinishedTrial {
+        failure: outcome.failure.map(to_failure),
+        warning: outcome.warning,
+        actions: outcome.acts,
+    }
+}
+
+fn to_search_result(search: FinishedSearch) -> SearchResult {
+    SearchResult {
+        runs: search.runs,
+        took: search.took,
+        warning: search.warning,
+        failure: search.finding.map(|finding| Failure {
+            first: finding.first,
+            smallest: finding.smallest,
+            message: finding.failure.to_string(),
+        }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_as_text_is_shrunk_across_threads_and_returned_unchanged() {
+        let search = Search {
+            first_seed: 1,
+            time: Duration::from_secs(60),
+            shrinking: Duration::from_secs(60),
+            workers: 1,
+            snapshots: false,
+            scenario: Some("500 ms: crash, loss".parse().unwrap()),
+        };
+        let run_trial = |trial: &Trial| {
+            let message = match trial.scenario.faults.len() {
+                2 => "thread \"ticker\": no entry 7",
+                1 => "thread \"applier\": no entry 8\n  at x\n",
+                _ => "thread \"ticker\": another bug",
+            };
+            TrialOutcome {
+                failure: Some(message.to_string()),
+                ..TrialOutcome::default()
+            }
+        };
+        let failure = search.run(&run_trial, &|_| ()).failure.unwrap();
+        assert_eq!(failure.message, "thread \"applier\": no entry 8\n  at x\n");
     }
 }

@@ -4,7 +4,7 @@
 //! Requests and outcomes are exchanged as lines of JSON on the server's stdin and stdout.
 
 use crate::coverage::Coverage;
-use crate::trial::{Trial, TrialOutcome};
+use crate::trial::{FinishedTrial, Trial};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
@@ -27,7 +27,7 @@ struct TrialRequest {
 /// The fork server's answer.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct TrialResponse {
-    pub(crate) outcome: TrialOutcome,
+    pub(crate) outcome: FinishedTrial,
     /// How often each check ran in the trial, if it passed.
     pub(crate) coverage: Option<Coverage>,
 }

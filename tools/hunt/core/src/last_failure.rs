@@ -3,7 +3,7 @@
 use crate::batch::{BatchResult, Clock, TrialBatch};
 use crate::search::Search;
 use crate::trial::Trial;
-use harness::{FailureMemory, RememberedFailure, RunKind};
+use harness::{Failure, FailureMemory, RememberedFailure, RunKind};
 
 /// The most trials that look for the last failure before the hunt turns to other scenarios.
 const MAX_RETRY_TRIALS: u64 = 1000;
@@ -101,7 +101,7 @@ impl Search {
     pub(crate) fn retry(
         &self,
         failed: &[Trial],
-        run_trial: &(dyn Fn(&Trial) -> Option<String> + Sync),
+        run_trial: &(dyn Fn(&Trial) -> Option<Failure> + Sync),
         on_pass: &(dyn Fn(u64) + Sync),
         clock: Clock<'_>,
     ) -> BatchResult {

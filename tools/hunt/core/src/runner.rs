@@ -2,7 +2,7 @@
 
 use crate::coverage::{Coverage, CoverageTotals};
 use crate::fork_server::{ForkServer, TrialOptions, TrialResponse, serve_requests};
-use crate::trial::{Trial, TrialOutcome};
+use crate::trial::{FinishedTrial, Trial};
 use harness::{
     DebuggerStop, Launcher, LeakPolicy, SimulatedRun, Test, TestFailure, TestRun, TrustLevel,
 };
@@ -76,13 +76,13 @@ impl TrialRunner {
     }
 
     /// Runs a trial on a fork server, or in a new process if the fork server fails.
-    pub(crate) fn run_trial(&self, trial: &Trial) -> TrialOutcome {
+    pub(crate) fn run_trial(&self, trial: &Trial) -> FinishedTrial {
         self.run_on_fork_server(trial)
             .unwrap_or_else(|_| self.run_in_new_process(trial))
     }
 
     /// Runs a trial on an idle fork server, starting a new one if all are busy.
-    fn run_on_fork_server(&self, trial: &Trial) -> io::Result<TrialOutcome> {
+    fn run_on_fork_server(&self, trial: &Trial) -> io::Result<FinishedTrial> {
         let idle_server = self.idle_fork_servers.lock().pop();
         let mut server = match idle_server {
             Some(server) => server,
@@ -104,21 +104,20 @@ impl TrialRunner {
     }
 
     /// Runs a trial in a newly started process, without writing a failure report.
-    pub(crate) fn run_in_new_process(&self, trial: &Trial) -> TrialOutcome {
+    pub(crate) fn run_in_new_process(&self, trial: &Trial) -> FinishedTrial {
         let simulation = self.simulated_run(trial);
-        let (response, _) = self.launch(self.new_process(), simulation, LeakPolicy::Warn);
-        response.outcome
+        self.launch(self.new_process(), simulation, LeakPolicy::Warn)
+            .outcome
     }
 
-    /// Runs a trial in a newly started process. If it fails, writes a failure report, and also
-    /// returns the lines that tell the user where the report is.
-    pub(crate) fn run_with_report(&self, trial: &Trial) -> (TrialOutcome, Option<String>) {
+    /// Runs a trial in a newly started process. If it fails, writes a failure report.
+    pub(crate) fn run_with_report(&self, trial: &Trial) -> FinishedTrial {
         let simulation = SimulatedRun {
             is_shown: true,
             ..self.simulated_run(trial)
         };
-        let (response, location) = self.launch(self.new_process(), simulation, LeakPolicy::Warn);
-        (response.outcome, location)
+        self.launch(self.new_process(), simulation, LeakPolicy::Warn)
+            .outcome
     }
 
     /// Makes this process a fork server for the process that started it.
@@ -131,8 +130,7 @@ impl TrialRunner {
             } else {
                 LeakPolicy::Ignore
             };
-            let (response, _) = self.launch(fork, self.simulated_run(trial), leak_policy);
-            response
+            self.launch(fork, self.simulated_run(trial), leak_policy)
         })
     }
 
@@ -161,7 +159,7 @@ impl TrialRunner {
         launcher: Launcher,
         simulation: SimulatedRun,
         leak_policy: LeakPolicy,
-    ) -> (TrialResponse, Option<String>) {
+    ) -> TrialResponse {
         let run = TestRun {
             launch: launcher,
             test: self.config.target.test.0,
@@ -179,16 +177,20 @@ impl TrialRunner {
             left_threads: leak_policy,
         };
         let mut output = Vec::new();
-        let result = harness::run_test(run, &mut |text| output.extend_from_slice(text));
-        if let Err(failure @ TestFailure::NotStarted(_)) = &result {
+        let test = harness::run_test_with_details(run, &mut |text| output.extend_from_slice(text));
+        if let Err(failure @ TestFailure::NotStarted(_)) = &test.result {
             eprintln!(
                 "\nhunt: {failure}.\nIf {} was rebuilt during the hunt, start the hunt again.",
                 self.config.binary.display()
             );
             std::process::exit(2);
         }
-        let coverage = result.as_ref().ok().and_then(Coverage::from_passed_test);
-        let (outcome, location) = TrialOutcome::from_test_result(result, &output);
-        (TrialResponse { outcome, coverage }, location)
+        let coverage = test
+            .result
+            .as_ref()
+            .ok()
+            .and_then(Coverage::from_passed_test);
+        let outcome = FinishedTrial::from_test(test, &output);
+        TrialResponse { outcome, coverage }
     }
 }

@@ -3,10 +3,10 @@
 
 use crate::batch::{Clock, FailedTrial, TrialBatch};
 use crate::scenario::Scenario;
-use crate::shrink::{Failure, Shrinker};
+use crate::shrink::{Finding, Shrinker};
 use crate::signature::FailureSignature;
-use crate::trial::{Trial, TrialOutcome};
-use crate::trial_run::SPEED_FAILURE_PREFIX;
+use crate::trial::{FinishedTrial, Trial};
+use harness::{Failure, FailureKind};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -26,7 +26,7 @@ pub struct Search {
     pub time: Duration,
     /// How long to spend shrinking a failure, in addition to `time`. This is converted to an amount
     /// of simulated work, so shrinking can take longer on a busy machine.
-    /// `make hunt` and [`Search::run_for_grading`] also enforce it in real time.
+    /// `make hunt` and [`Search::find_for_grading`] also enforce it in real time.
     pub shrinking: Duration,
     /// The number of trials to run in parallel.
     pub workers: usize,
@@ -46,8 +46,9 @@ pub struct SearchProgress {
 }
 
 /// The result of a search.
-#[derive(Clone, Debug)]
-pub struct SearchResult {
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct FinishedSearch {
     /// The number of trials that passed before one failed or the time ran out.
     pub runs: u64,
     /// The time that those trials took, which does not include shrinking.
@@ -56,31 +57,18 @@ pub struct SearchResult {
     /// "warning: ", so the caller has to print that prefix only once, at the start.
     pub warning: Option<String>,
     /// The failure, or `None` if all trials passed.
-    pub failure: Option<Failure>,
-}
-
-/// Returns whether a trial with this failure message broke no rule other than `Speed`.
-pub(crate) fn is_only_slow(message: &str) -> bool {
-    message.starts_with(SPEED_FAILURE_PREFIX)
+    pub finding: Option<Finding>,
 }
 
 impl Search {
-    /// Runs trials until one fails or the time runs out, and then shrinks any failure.
+    /// Runs trials with scenarios from [`Scenario::generate_for_grading`] until one fails or the
+    /// time runs out, and then shrinks any failure.
     ///
-    /// `run_trial` and `on_progress` are called from several threads at once.
-    pub fn run(
+    /// `run_trial` is called from several threads at once.
+    pub fn find_for_grading(
         &self,
-        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
-        on_progress: &(dyn Fn(SearchProgress) + Sync),
-    ) -> SearchResult {
-        self.run_with_scripting(run_trial, on_progress, &|_| Vec::new(), &Instant::now)
-    }
-
-    /// Like [`Search::run`], but with scenarios from [`Scenario::generate_for_grading`].
-    pub fn run_for_grading(
-        &self,
-        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
-    ) -> SearchResult {
+        run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
+    ) -> FinishedSearch {
         let clock = &Instant::now;
         let mut result = self.find_failure(
             u64::MAX,
@@ -89,9 +77,9 @@ impl Search {
             &|_| (),
             clock,
         );
-        if let Some(failure) = &mut result.failure {
+        if let Some(finding) = &mut result.finding {
             self.shrink_failure(
-                failure,
+                finding,
                 run_trial,
                 &|_| (),
                 &|_| Vec::new(),
@@ -102,23 +90,23 @@ impl Search {
         result
     }
 
-    /// Like [`Search::run`], but shrinking has a second stage if there is time left for it.
+    /// Finds a failure and shrinks it. Shrinking has a second stage if there is time left for it.
     ///
     /// In that stage, `to_scripts` converts the smallest trial to scenarios with scripted steps in
     /// place of random faults. If one of them reproduces the failure, it is shrunk too.
-    fn run_with_scripting(
+    pub(crate) fn run_with_scripting(
         &self,
-        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
+        run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
         to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
         clock: Clock<'_>,
-    ) -> SearchResult {
+    ) -> FinishedSearch {
         let mut result =
             self.find_failure(u64::MAX, Scenario::generate, run_trial, on_progress, clock);
         let time_limit = self.shrinking * MAX_SHRINKING_SLOWDOWN;
-        if let Some(failure) = &mut result.failure {
+        if let Some(finding) = &mut result.finding {
             self.shrink_failure(
-                failure,
+                finding,
                 run_trial,
                 on_progress,
                 to_scripts,
@@ -134,19 +122,22 @@ impl Search {
     pub(crate) fn find_worst_failure(
         &self,
         max_runs: u64,
-        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
+        run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
-        on_slow: &(dyn Fn(&Failure) + Sync),
+        on_slow: &(dyn Fn(&Finding) + Sync),
         clock: Clock<'_>,
-    ) -> SearchResult {
+    ) -> FinishedSearch {
         let slow_trial = OnceLock::new();
         let run_despite_slowness = |trial: &Trial| {
             let mut outcome = run_trial(trial);
-            if let Some(message) = outcome.failure.take_if(|message| is_only_slow(message)) {
+            if let Some(failure) = outcome
+                .failure
+                .take_if(|failure| failure.kind == FailureKind::Slow)
+            {
                 slow_trial.get_or_init(|| {
-                    let failure = Failure::new(trial.clone(), message);
-                    on_slow(&failure);
-                    failure
+                    let finding = Finding::new(trial.clone(), failure);
+                    on_slow(&finding);
+                    finding
                 });
             }
             outcome
@@ -158,20 +149,20 @@ impl Search {
             on_progress,
             clock,
         );
-        if result.failure.is_none()
-            && let Some(failure) = slow_trial.into_inner()
+        if result.finding.is_none()
+            && let Some(finding) = slow_trial.into_inner()
         {
-            result.runs = failure.first.seed.wrapping_sub(self.first_seed);
-            result.failure = Some(failure);
+            result.runs = finding.first.seed.wrapping_sub(self.first_seed);
+            result.finding = Some(finding);
         }
         result
     }
 
-    /// Shrinks `failure`, and gives up after `time_limit`.
+    /// Shrinks `finding`, and gives up after `time_limit`.
     pub(crate) fn shrink_failure(
         &self,
-        failure: &mut Failure,
-        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
+        finding: &mut Finding,
+        run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
         to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
         clock: Clock<'_>,
@@ -193,17 +184,17 @@ impl Search {
             trial_count: AtomicU64::new(0),
         };
         shrinker.add_budget(self.shrinking / 2);
-        shrinker.shorten_fault_phase(failure);
-        shrinker.shrink(failure);
+        shrinker.shorten_fault_phase(finding);
+        shrinker.shrink(finding);
         let mut is_unfinished = !shrinker.has_time_left();
         shrinker.deadline += time_limit / 2;
         shrinker.add_budget(self.shrinking / 2);
         if shrinker.has_time_left() {
-            let scripts = to_scripts(&failure.smallest);
-            is_unfinished |= shrinker.try_scripts(failure, &scripts);
+            let scripts = to_scripts(&finding.smallest);
+            is_unfinished |= shrinker.try_scripts(finding, &scripts);
         }
         if is_unfinished {
-            shrinker.shrink(failure);
+            shrinker.shrink(finding);
         }
     }
 
@@ -212,10 +203,10 @@ impl Search {
         &self,
         max_runs: u64,
         generate_scenario: fn(u64, bool) -> Scenario,
-        run_trial: &(dyn Fn(&Trial) -> TrialOutcome + Sync),
+        run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
         on_progress: &(dyn Fn(SearchProgress) + Sync),
         clock: Clock<'_>,
-    ) -> SearchResult {
+    ) -> FinishedSearch {
         let make_trial = |number| {
             let seed = self.first_seed.wrapping_add(number);
             let scenario = match &self.scenario {
@@ -228,7 +219,7 @@ impl Search {
         let run_and_collect_warning = |trial: &Trial| {
             let outcome = run_trial(trial);
             if let Some(warning) = outcome.warning {
-                let signature = FailureSignature::from_message(&warning);
+                let signature = FailureSignature::new(&Failure::from_message(&warning));
                 warnings.lock().entry(signature).or_insert(warning);
             }
             outcome.failure
@@ -249,13 +240,13 @@ impl Search {
         };
         let result = batch.run_until_failure(&make_trial, &run_and_collect_warning, &on_pass);
         let warnings: Vec<String> = warnings.into_inner().into_values().collect();
-        SearchResult {
+        FinishedSearch {
             runs: result.passed_count,
             took: clock() - started,
             warning: (!warnings.is_empty()).then(|| warnings.join("\nwarning: ")),
-            failure: result
+            finding: result
                 .failure
-                .map(|FailedTrial { trial, message, .. }| Failure::new(trial, message)),
+                .map(|FailedTrial { trial, failure, .. }| Finding::new(trial, failure)),
         }
     }
 }
@@ -276,10 +267,17 @@ mod tests {
         }
     }
 
-    fn outcome(failure: Option<String>) -> TrialOutcome {
-        TrialOutcome {
-            failure,
-            ..TrialOutcome::default()
+    fn run(
+        search: &Search,
+        run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
+    ) -> FinishedSearch {
+        search.run_with_scripting(run_trial, &|_| (), &|_| Vec::new(), &Instant::now)
+    }
+
+    fn outcome(message: Option<String>) -> FinishedTrial {
+        FinishedTrial {
+            failure: message.as_deref().map(Failure::from_message),
+            ..FinishedTrial::default()
         }
     }
 
@@ -292,15 +290,15 @@ mod tests {
                 && trial.seed.is_multiple_of(7);
             outcome(fails.then(|| format!("State Machine Safety: at index {}", trial.seed)))
         };
-        let result = search_for(Duration::from_secs(60)).run(&run_trial, &|_| ());
-        let failure = result.failure.expect("some scenario has both faults");
+        let result = run(&search_for(Duration::from_secs(60)), &run_trial);
+        let finding = result.finding.expect("some scenario has both faults");
         assert_eq!(
-            failure.smallest.scenario.to_string(),
+            finding.smallest.scenario.to_string(),
             "3 servers, 1 client, 500 ms, uniform: partition, crash before a save"
         );
         assert_eq!(
-            failure.message,
-            format!("State Machine Safety: at index {}", failure.smallest.seed)
+            finding.failure.headline,
+            format!("State Machine Safety: at index {}", finding.smallest.seed)
         );
     }
 
@@ -314,8 +312,8 @@ mod tests {
             scenario: Some("16000 ms: adaptive".parse().unwrap()),
             ..search_for(Duration::from_secs(60))
         };
-        let failure = search.run(&run_trial, &|_| ()).failure.unwrap();
-        assert_eq!(failure.smallest.scenario.millis, 9500);
+        let finding = run(&search, &run_trial).finding.unwrap();
+        assert_eq!(finding.smallest.scenario.millis, 9500);
     }
 
     #[test]
@@ -332,7 +330,7 @@ mod tests {
             scenario: Some(scenario.clone()),
             ..search_for(Duration::from_secs(60))
         };
-        assert!(search.run(&run_trial, &|_| ()).failure.is_some());
+        assert!(run(&search, &run_trial).finding.is_some());
         let trial_count = trial_count.into_inner();
         assert!(trial_count < 400, "{trial_count}");
     }
@@ -345,8 +343,8 @@ mod tests {
             let fails = trial.seed > 500 && trial.scenario.servers >= 5;
             outcome(fails.then(|| "Election Safety".to_string()))
         };
-        let result = search_for(Duration::from_secs(60)).run_for_grading(&run_trial);
-        assert_eq!(result.failure.unwrap().smallest.scenario.servers, 5);
+        let result = search_for(Duration::from_secs(60)).find_for_grading(&run_trial);
+        assert_eq!(result.finding.unwrap().smallest.scenario.servers, 5);
         assert_eq!(Vec::from_iter(sizes.into_inner()), [3, 5, 7]);
     }
 
@@ -372,7 +370,7 @@ mod tests {
         let to_scripts = |_: &Trial| vec!["500 ms: 0.1 crash 1".parse().unwrap()];
 
         let result = search.run_with_scripting(&run_trial, &|_| (), &to_scripts, &clock);
-        assert!(result.failure.is_some());
+        assert!(result.finding.is_some());
         assert_eq!(*trial_count.lock(), 1 + 100);
     }
 
@@ -396,9 +394,9 @@ mod tests {
                 ..search_for(Duration::from_secs(60))
             };
             let result = search.run_with_scripting(&run_trial, &|_| (), &|_| Vec::new(), &clock);
-            let Failure {
+            let Finding {
                 first, smallest, ..
-            } = result.failure.unwrap();
+            } = result.finding.unwrap();
             assert_ne!(smallest.scenario, first.scenario);
             (smallest.seed, smallest.scenario)
         };
@@ -410,27 +408,29 @@ mod tests {
 
     #[test]
     fn a_slow_trial_is_reported_only_if_no_other_trial_fails() {
-        for (unsafe_seed, expected) in [(9, "Election Safety"), (0, "Speed: 3")] {
+        for (unsafe_seed, expected) in [(9, "Election Safety"), (0, "slow 3")] {
             let trial_count = Mutex::new(0);
             let epoch = Instant::now();
             let clock = || epoch + Duration::from_secs(*trial_count.lock());
             let run_trial = |trial: &Trial| {
                 *trial_count.lock() += 1;
-                let failure = match trial.seed {
-                    seed if seed == unsafe_seed => Some("Election Safety".to_string()),
-                    seed @ (3 | 5) => Some(format!("{SPEED_FAILURE_PREFIX}{seed}")),
-                    _ => None,
+                let (kind, message) = match trial.seed {
+                    seed if seed == unsafe_seed => {
+                        (FailureKind::Check, "Election Safety".to_string())
+                    }
+                    seed @ (3 | 5) => (FailureKind::Slow, format!("slow {seed}")),
+                    _ => return FinishedTrial::default(),
                 };
-                outcome(failure)
+                FinishedTrial::from_failure(Failure::new(kind, &message))
             };
             let search = Search {
                 workers: 1,
                 ..search_for(Duration::from_secs(20))
             };
             let slow_seeds = Mutex::new(Vec::new());
-            let on_slow = |failure: &Failure| slow_seeds.lock().push(failure.first.seed);
+            let on_slow = |finding: &Finding| slow_seeds.lock().push(finding.first.seed);
             let result = search.find_worst_failure(u64::MAX, &run_trial, &|_| (), &on_slow, &clock);
-            assert_eq!(result.failure.unwrap().message, expected);
+            assert_eq!(result.finding.unwrap().failure.headline, expected);
             assert_eq!(slow_seeds.into_inner(), [3]);
         }
     }
@@ -442,9 +442,9 @@ mod tests {
                 0 => format!("{} threads leaked", trial.seed),
                 _ => "a timeout is not random".to_string(),
             };
-            TrialOutcome {
+            FinishedTrial {
                 warning: Some(warning),
-                ..TrialOutcome::default()
+                ..FinishedTrial::default()
             }
         };
         // The clock advances by one second each time that it is read.
@@ -456,7 +456,7 @@ mod tests {
         };
         let search = search_for(Duration::from_secs(20));
         let result = search.run_with_scripting(&run_trial, &|_| (), &|_| Vec::new(), &clock);
-        assert!(result.failure.is_none() && result.runs > 0);
+        assert!(result.finding.is_none() && result.runs > 0);
         let warning = result.warning.unwrap();
         assert_eq!(warning.matches("threads leaked").count(), 1, "{warning}");
         assert!(

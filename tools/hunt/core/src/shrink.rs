@@ -3,9 +3,9 @@
 use crate::batch::{Clock, FailedTrial, TrialBatch};
 use crate::scenario::Scenario;
 use crate::signature::FailureSignature;
-use crate::trial::{Trial, TrialOutcome};
+use crate::trial::{FinishedTrial, Trial};
 use cluster::Steps;
-use harness::Strategy;
+use harness::{Failure, Strategy};
 use std::mem::discriminant;
 use std::slice::from_ref;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -30,22 +30,23 @@ const TRIAL_OVERHEAD_MS: u64 = 4000;
 
 /// A failure that a search found, before and after shrinking.
 #[derive(Clone, Debug)]
-pub struct Failure {
+#[non_exhaustive]
+pub struct Finding {
     /// The trial in which the failure was first found.
     pub first: Trial,
     /// The simplest trial that is known to fail in the same way.
     pub smallest: Trial,
-    /// The failure message of `smallest`.
-    pub message: String,
+    /// The failure of `smallest`.
+    pub failure: Failure,
 }
 
-impl Failure {
-    /// Creates a failure that has not been shrunk.
-    pub(crate) fn new(trial: Trial, message: String) -> Failure {
-        Failure {
+impl Finding {
+    /// Creates a finding that has not been shrunk.
+    pub fn new(trial: Trial, failure: Failure) -> Finding {
+        Finding {
             first: trial.clone(),
             smallest: trial,
-            message,
+            failure,
         }
     }
 }
@@ -61,7 +62,7 @@ pub(crate) struct Shrinker<'a> {
     /// The real time at which shrinking stops, even if some budget is left.
     pub(crate) deadline: Instant,
     pub(crate) clock: Clock<'a>,
-    pub(crate) run_trial: &'a (dyn Fn(&Trial) -> TrialOutcome + Sync),
+    pub(crate) run_trial: &'a (dyn Fn(&Trial) -> FinishedTrial + Sync),
     /// A callback that receives the number of trials that shrinking has run so far.
     pub(crate) on_progress: &'a (dyn Fn(u64) + Sync),
     pub(crate) trial_count: AtomicU64,
@@ -84,27 +85,27 @@ impl Shrinker<'_> {
     /// With the same seed, a shorter trial is identical to a longer one until its faults end. A
     /// binary search with one trial per step therefore finds the moment at which the damage is
     /// done.
-    pub(crate) fn shorten_fault_phase(&mut self, failure: &mut Failure) {
+    pub(crate) fn shorten_fault_phase(&mut self, finding: &mut Finding) {
         let mut passing_millis = 0;
-        while failure.smallest.scenario.millis - passing_millis > MIN_SHRUNK_DURATION_MS
+        while finding.smallest.scenario.millis - passing_millis > MIN_SHRUNK_DURATION_MS
             && self.has_time_left()
         {
-            let millis = passing_millis.midpoint(failure.smallest.scenario.millis);
-            let candidate = failure
+            let millis = passing_millis.midpoint(finding.smallest.scenario.millis);
+            let candidate = finding
                 .smallest
                 .scenario
                 .shortened_to(millis.max(MIN_SHRUNK_DURATION_MS));
-            if !self.try_candidates(failure, from_ref(&candidate), 1) {
+            if !self.try_candidates(finding, from_ref(&candidate), 1) {
                 passing_millis = candidate.millis;
             }
         }
     }
 
-    /// Replaces `failure.smallest` with simpler and simpler trials.
-    pub(crate) fn shrink(&mut self, failure: &mut Failure) {
+    /// Replaces `finding.smallest` with simpler and simpler trials.
+    pub(crate) fn shrink(&mut self, finding: &mut Finding) {
         // Many simplifications fail with the same seed, so they cost only one trial each.
-        self.shrink_with_seeds(failure, 1);
-        self.shrink_with_seeds(failure, SEEDS_PER_CANDIDATE);
+        self.shrink_with_seeds(finding, 1);
+        self.shrink_with_seeds(finding, SEEDS_PER_CANDIDATE);
     }
 
     /// Tries each candidate with `seed_count` seeds, until none reproduces the failure or shrinking
@@ -112,27 +113,27 @@ impl Shrinker<'_> {
     ///
     /// After a success, the search continues at the same position among the new candidates, because
     /// the earlier ones have just been tried.
-    fn shrink_with_seeds(&mut self, failure: &mut Failure, seed_count: u64) {
-        let mut size_at_last_gain = failure.smallest.scenario.size();
+    fn shrink_with_seeds(&mut self, finding: &mut Finding, seed_count: u64) {
+        let mut size_at_last_gain = finding.smallest.scenario.size();
         let mut trials_without_gain = 0;
         let mut position = 0;
         let mut consecutive_misses = 0;
-        let mut candidates = failure.smallest.scenario.shrink_candidates();
+        let mut candidates = finding.smallest.scenario.shrink_candidates();
         while consecutive_misses < candidates.len()
             && trials_without_gain < MAX_TRIALS_WITHOUT_GAIN
             && self.has_time_left()
         {
             position %= candidates.len();
             let candidate = from_ref(&candidates[position]);
-            if self.try_candidates(failure, candidate, seed_count) {
-                candidates = failure.smallest.scenario.shrink_candidates();
+            if self.try_candidates(finding, candidate, seed_count) {
+                candidates = finding.smallest.scenario.shrink_candidates();
                 consecutive_misses = 0;
             } else {
                 position += 1;
                 consecutive_misses += 1;
                 trials_without_gain += seed_count;
             }
-            let size = failure.smallest.scenario.size();
+            let size = finding.smallest.scenario.size();
             if size <= size_at_last_gain - size_at_last_gain / 10 {
                 size_at_last_gain = size;
                 trials_without_gain = 0;
@@ -142,16 +143,16 @@ impl Shrinker<'_> {
 
     /// Tries to replace the random faults with one of `scripts`, and returns whether that worked.
     /// This needs many seeds, because steps happen at fixed times, whatever the servers are doing.
-    pub(crate) fn try_scripts(&mut self, failure: &mut Failure, scripts: &[Scenario]) -> bool {
+    pub(crate) fn try_scripts(&mut self, finding: &mut Finding, scripts: &[Scenario]) -> bool {
         let seed_count = MAX_TRIALS_WITHOUT_GAIN / scripts.len().max(1) as u64;
-        self.try_candidates(failure, scripts, seed_count)
+        self.try_candidates(finding, scripts, seed_count)
     }
 
     /// If one of `candidates` reproduces the failure with one of `seed_count` seeds, stores its
-    /// trial in `failure` and returns true. Each seed is tried on all candidates before the next.
+    /// trial in `finding` and returns true. Each seed is tried on all candidates before the next.
     fn try_candidates(
         &mut self,
-        failure: &mut Failure,
+        finding: &mut Finding,
         candidates: &[Scenario],
         seed_count: u64,
     ) -> bool {
@@ -168,14 +169,14 @@ impl Shrinker<'_> {
         };
         // Start with the same seed, which is likely to fail again if the change was irrelevant.
         let make_trial = |number| Trial {
-            seed: failure.smallest.seed.wrapping_add(number / candidate_count),
+            seed: finding.smallest.seed.wrapping_add(number / candidate_count),
             scenario: candidates[(number % candidate_count) as usize].clone(),
         };
-        let signature = FailureSignature::from_message(&failure.message);
+        let signature = FailureSignature::new(&finding.failure);
         let run_trial = |trial: &Trial| {
-            let message = (self.run_trial)(trial).failure;
+            let failure = (self.run_trial)(trial).failure;
             self.trial_count.fetch_add(1, Ordering::Relaxed);
-            message.filter(|message| FailureSignature::from_message(message) == signature)
+            failure.filter(|failure| FailureSignature::new(failure) == signature)
         };
         let on_pass = |_| (self.on_progress)(self.trial_count.load(Ordering::Relaxed));
         let failed = batch
@@ -187,11 +188,11 @@ impl Shrinker<'_> {
             .map_or(batch.max_trials, |failed| failed.number + 1);
         let work = counted_trials * work_per_trial;
         self.work_left = self.work_left.saturating_sub(work);
-        let Some(FailedTrial { trial, message, .. }) = failed else {
+        let Some(FailedTrial { trial, failure, .. }) = failed else {
             return false;
         };
-        failure.smallest = trial;
-        failure.message = message;
+        finding.smallest = trial;
+        finding.failure = failure;
         true
     }
 }

@@ -47,9 +47,12 @@ fn run_and_print_trial(runner: &TrialRunner, trial: &Trial) {
     let scenario = &trial.scenario;
     match outcome.failure {
         None => println!("passed\t{micros}\t{scenario}\t"),
-        Some(message) => {
-            let summary = message.lines().next().unwrap_or_default();
-            let checker = outcome.judge.as_deref().unwrap_or("-");
+        Some(failure) => {
+            let summary = &failure.headline;
+            let checker = failure
+                .mistake
+                .as_ref()
+                .map_or("-", |mistake| &mistake.judge);
             println!("failed\t{micros}\t{scenario}\t{summary}\t{checker}");
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::scenario::Scenario;
 use cluster::Steps;
-use harness::{SimulatedRun, TestFailure, TestPass};
+use harness::{Failure, FailureKind, FinishedTest, SimulatedRun, TestFailure};
 use serde::{Deserialize, Serialize};
 
 /// One simulated run of the hunt. The seed and the scenario determine it completely.
@@ -37,48 +37,52 @@ impl Scenario {
     }
 }
 
-/// The result of one trial.
+/// The result of one trial. The default is a pass.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct TrialOutcome {
-    /// The failure message, or `None` if the trial passed. Its first line names the violated
-    /// property.
-    pub failure: Option<String>,
-    /// The name of the checker that diagnosed the failure, if any did.
-    pub judge: Option<String>,
+#[non_exhaustive]
+pub struct FinishedTrial {
+    /// The failure, or `None` if the trial passed.
+    pub failure: Option<Failure>,
     /// A problem that the student should fix, but that did not fail the trial.
     pub warning: Option<String>,
     /// The actions that were applied to the cluster. They are recorded only for a failed trial.
-    pub acts: Steps,
+    pub(crate) actions: Steps,
 }
 
-impl TrialOutcome {
+impl FinishedTrial {
     /// Converts the harness's result for a trial whose process printed `output`.
-    ///
-    /// If a failure report was requested, also returns the lines that tell the user where it is.
-    pub fn from_test_result(
-        result: Result<TestPass, TestFailure>,
-        output: &[u8],
-    ) -> (TrialOutcome, Option<String>) {
-        let mut outcome = TrialOutcome::default();
-        let mut report_location = None;
-        match result {
-            Ok(pass) => outcome.warning = pass.remarks.into_iter().next(),
-            Err(TestFailure::Failed {
-                message,
-                mistake,
-                drawing,
-                acts,
-                ..
-            }) => {
-                outcome.failure = Some(message);
-                outcome.judge = mistake.map(|mistake| mistake.judge);
-                outcome.acts = acts;
-                report_location = drawing.map(|artifacts| artifacts.to_string());
-            }
-            Err(other) => {
-                outcome.failure = Some(format!("{other}\n{}", String::from_utf8_lossy(output)));
+    pub fn from_test(test: FinishedTest, output: &[u8]) -> FinishedTrial {
+        match (test.result, test.failure) {
+            (Ok(pass), _) => FinishedTrial {
+                warning: pass.remarks.into_iter().next(),
+                ..FinishedTrial::default()
+            },
+            (Err(TestFailure::Failed { acts, .. }), Some(failure)) => FinishedTrial {
+                actions: acts,
+                ..FinishedTrial::from_failure(*failure)
+            },
+            (Err(error), _) => {
+                let mut failure = Failure::new(FailureKind::Unreported, &error.to_string());
+                // Only the output can tell what happened.
+                failure.events = String::from_utf8_lossy(output).into_owned();
+                FinishedTrial::from_failure(failure)
             }
         }
-        (outcome, report_location)
+    }
+
+    /// Creates the result of a trial that failed.
+    pub fn from_failure(failure: Failure) -> FinishedTrial {
+        FinishedTrial {
+            failure: Some(failure),
+            ..FinishedTrial::default()
+        }
+    }
+
+    /// Creates the result of a trial that passed with a warning.
+    pub fn from_warning(warning: String) -> FinishedTrial {
+        FinishedTrial {
+            warning: Some(warning),
+            ..FinishedTrial::default()
+        }
     }
 }
