@@ -9,6 +9,7 @@ use crate::submission::{Submission, read_submission};
 use crate::work_dir::force_remove_dir;
 use anyhow::Result;
 use clap::ArgMatches;
+use harness::TestFailure;
 use lab::{GradedTest, Lab};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -146,5 +147,22 @@ impl GradingResult {
     #[deprecated(note = "renamed to `parse`")]
     pub fn read(output: &str) -> Option<GradingResult> {
         GradingResult::parse(output)
+    }
+}
+
+#[doc(hidden)]
+impl From<&TestFailure> for Reason {
+    fn from(failure: &TestFailure) -> Reason {
+        let rule = match failure {
+            TestFailure::Failed {
+                mistake: Some(mistake),
+                ..
+            } => Some(mistake.rule.clone()),
+            _ => None,
+        };
+        Reason {
+            rule,
+            ..Reason::from_test_message(&failure.to_string())
+        }
     }
 }

@@ -8,7 +8,8 @@
 use crate::reaper;
 use crate::time_budget::MAX_SHRINK_TIME;
 use anyhow::Result;
-use hunt::{Failure, Search, SearchResult, Trial, TrialOutcome};
+use harness::{Failure, FailureKind};
+use hunt::{Finding, FinishedSearch, FinishedTrial, Search, Trial};
 use parking_lot::Mutex;
 use std::time::{Duration, Instant};
 
@@ -36,7 +37,7 @@ pub enum TrialChecks {
 }
 
 /// A function that runs one trial with the given checks and timeout.
-type TrialRunner<'a> = dyn Fn(&Trial, TrialChecks, Duration) -> Result<TrialOutcome> + Sync + 'a;
+type TrialRunner<'a> = dyn Fn(&Trial, TrialChecks, Duration) -> Result<FinishedTrial> + Sync + 'a;
 
 /// Configures a hunt that searches for bugs for the `requested` time, and ends within `time_left`.
 ///
@@ -64,7 +65,7 @@ pub fn plan_search(
 ///
 /// # Errors
 /// Fails if the grader could not run a trial, which is not the submission's fault.
-pub fn run_search(run_trial: &TrialRunner<'_>, search: &Search) -> Result<SearchResult> {
+pub fn run_search(run_trial: &TrialRunner<'_>, search: &Search) -> Result<FinishedSearch> {
     let deadline = Instant::now() + search.time + search.shrinking;
     let first_error = Mutex::new(None);
     let run_once = |trial: &Trial| {
@@ -74,15 +75,15 @@ pub fn run_search(run_trial: &TrialRunner<'_>, search: &Search) -> Result<Search
             Err(error) => {
                 first_error.lock().get_or_insert(error);
                 // Report a failure, because that stops the search.
-                TrialOutcome {
-                    failure: Some("the grader failed".to_string()),
-                    ..TrialOutcome::default()
-                }
+                FinishedTrial::from_failure(Failure::new(
+                    FailureKind::Unreported,
+                    "the grader failed",
+                ))
             }
         }
     };
     let run_confirmed = |trial: &Trial| run_and_confirm_failure(&|| run_once(trial));
-    let search_result = search.run_for_grading(&run_confirmed);
+    let search_result = search.find_for_grading(&run_confirmed);
     reaper::kill_descendants();
     match first_error.into_inner() {
         Some(error) => Err(error),
@@ -94,7 +95,7 @@ pub fn run_search(run_trial: &TrialRunner<'_>, search: &Search) -> Result<Search
 /// ([`TrialChecks::WithAudit`]), and returns the first failure.
 ///
 /// This takes no extra time, because it uses the time that was reserved for shrinking a failure.
-pub fn run_audit(run_trial: &TrialRunner<'_>, search: &Search) -> Option<Failure> {
+pub fn run_audit(run_trial: &TrialRunner<'_>, search: &Search) -> Option<Finding> {
     let audit = Search {
         time: MAX_AUDIT_TIME.min(search.shrinking.saturating_sub(MIN_TRIAL_TIMEOUT)),
         shrinking: Duration::ZERO,
@@ -104,38 +105,31 @@ pub fn run_audit(run_trial: &TrialRunner<'_>, search: &Search) -> Option<Failure
     let run_audited = |trial: &Trial| {
         run_trial(trial, TrialChecks::WithAudit, MIN_TRIAL_TIMEOUT).unwrap_or_default()
     };
-    let result = audit.run_for_grading(&run_audited);
+    let result = audit.find_for_grading(&run_audited);
     reaper::kill_descendants();
-    result.failure
+    result.finding
 }
 
 /// Runs a trial, and reruns it if it fails. A failure that does not recur becomes a warning.
-fn run_and_confirm_failure(run_trial: &dyn Fn() -> TrialOutcome) -> TrialOutcome {
+fn run_and_confirm_failure(run_trial: &dyn Fn() -> FinishedTrial) -> FinishedTrial {
     let first_outcome = run_trial();
-    let Some(message) = &first_outcome.failure else {
+    let Some(failure) = &first_outcome.failure else {
         return first_outcome;
     };
     match run_trial().failure {
-        Some(repeated) if first_line(&repeated) == first_line(message) => first_outcome,
-        _ => TrialOutcome {
-            warning: Some(format!(
-                "a run failed once but not when repeated, so it costs no points: {}",
-                first_line(message)
-            )),
-            ..TrialOutcome::default()
-        },
+        Some(repeated) if repeated.headline == failure.headline => first_outcome,
+        _ => FinishedTrial::from_warning(format!(
+            "a run failed once but not when repeated, so it costs no points: {}",
+            failure.headline
+        )),
     }
 }
 
-fn first_line(message: &str) -> &str {
-    message.lines().next().unwrap_or_default()
-}
-
 /// Summarizes a finished hunt in one line, and notes if it was shorter than `requested`.
-pub fn summarize_search(result: &SearchResult, requested: Duration) -> String {
+pub fn summarize_search(result: &FinishedSearch, requested: Duration) -> String {
     let trials = result.runs;
     let seconds = result.took.as_secs_f64();
-    if result.failure.is_some() {
+    if result.finding.is_some() {
         return format!("run {} failed after {seconds:.1} s", trials + 1);
     }
     let mut summary = format!("no failures in {trials} runs ({seconds:.1} s)");
@@ -169,22 +163,22 @@ mod tests {
 
     /// Calls [`run_and_confirm_failure`] on a fake trial. `failures` holds the failure messages of
     /// the trial's first and second run, where `None` means that the run passes.
-    fn run_fake_trial(failures: [Option<&str>; 2]) -> TrialOutcome {
+    fn run_fake_trial(failures: [Option<&str>; 2]) -> FinishedTrial {
         let runs = Cell::new(0);
         run_and_confirm_failure(&|| {
             let failure = failures[runs.get()];
             runs.set(runs.get() + 1);
-            TrialOutcome {
-                failure: failure.map(str::to_string),
-                ..TrialOutcome::default()
-            }
+            failure
+                .map(Failure::from_message)
+                .map(FinishedTrial::from_failure)
+                .unwrap_or_default()
         })
     }
 
     #[test]
     fn a_failure_counts_only_if_it_recurs() {
         let recurring = run_fake_trial([Some("Order: a\nfirst"), Some("Order: a\nsecond")]);
-        assert_eq!(recurring.failure.as_deref(), Some("Order: a\nfirst"));
+        assert_eq!(recurring.failure.unwrap().to_string(), "Order: a\nfirst");
         assert_eq!(recurring.warning, None);
 
         for second_failure in [None, Some("Liveness: b")] {

@@ -333,16 +333,16 @@ impl GradingJob {
 
         let summary = hunt_stage::summarize_search(&search_result, requested);
         let mut bug = None;
-        if let Some(failure) = &search_result.failure {
+        if let Some(finding) = &search_result.finding {
             print_line(&format!("FAILED: {summary}"));
-            print_text(&quote_failure(&failure.message));
-            print_text(&reproduce::hunt_failure_instructions(part, failure));
-            bug = Some(Reason::from_test_message(&failure.message));
+            print_text(&quote_failure(&finding.failure.to_string()));
+            print_text(&reproduce::hunt_failure_instructions(part, finding));
+            bug = Some(Reason::from_failure(&finding.failure));
         } else {
             print_line(&summary);
             if let Some(finding) = hunt_stage::run_audit(&run_trial, &search) {
                 print_line("warning: the audit found a possible bug. This costs no points.");
-                print_text(&quote_failure(&finding.message));
+                print_text(&quote_failure(&finding.failure.to_string()));
                 print_text(&reproduce::hunt_failure_instructions(part, &finding));
             }
         }

@@ -6,8 +6,7 @@
 
 use crate::machine_failure::{SPAWN_FAILURE_MESSAGES, contains_any};
 use crate::options::Options;
-use harness::TestFailure;
-use harness::record::actions::Steps;
+use harness::{Failure, FailureKind, TestFailure};
 use std::fmt;
 
 /// The messages with which Rust's runtime, the C library, the simulator and labrpc report that the
@@ -47,25 +46,11 @@ impl ReachedLimit {
     }
 
     /// Returns a failure that names this limit, followed by whatever the test itself reported.
-    pub fn explain(self, failure: &TestFailure) -> TestFailure {
-        let mut message = format!(
-            "the test reached {self}\n  help: look for data or threads that keep accumulating"
-        );
-        if let TestFailure::Failed { message: own, .. } = failure {
-            message += &format!("\n{own}");
-        }
-        failure_with_message(&message)
-    }
-}
-
-/// Returns a failure as a test would report it, without a diagnosis or a failure report.
-pub fn failure_with_message(message: &str) -> TestFailure {
-    TestFailure::Failed {
-        message: message.to_string(),
-        mistake: None,
-        drawing: None,
-        acts: Steps::NONE,
-        lacks_threads: false,
+    pub fn explain(self, reported: Option<&Failure>) -> Failure {
+        let mut failure = Failure::new(FailureKind::Check, &format!("the test reached {self}"));
+        failure.add_details("  help: look for data or threads that keep accumulating");
+        failure.notes = reported.map(Failure::to_string).unwrap_or_default();
+        failure
     }
 }
 
@@ -86,10 +71,22 @@ impl fmt::Display for ReachedLimit {
 mod tests {
     use super::*;
     use crate::options::parse_test_command_line;
+    use harness::record::actions::Steps;
     use std::time::Duration;
 
     const MEMORY: Option<ReachedLimit> = Some(ReachedLimit::Memory { mib: 100 });
     const THREADS: Option<ReachedLimit> = Some(ReachedLimit::Threads { count: 400 });
+
+    /// Returns a failure as a test would report it, without a diagnosis or a failure report.
+    fn failure_with_message(message: &str) -> TestFailure {
+        TestFailure::Failed {
+            message: message.to_string(),
+            mistake: None,
+            drawing: None,
+            acts: Steps::NONE,
+            lacks_threads: false,
+        }
+    }
 
     fn find(failure: &TestFailure, output: &str) -> Option<ReachedLimit> {
         let options = parse_test_command_line("--memory 100 --processes 400");

@@ -7,8 +7,8 @@
 mod autolab_parser;
 mod autolab_writer;
 
-use crate::sanitize::{summarize_message, truncate_failure};
-use harness::{PassedLine, TestFailure};
+use crate::sanitize::{summarize_failure, summarize_line, truncate_failure};
+use harness::{Failure, PassedLine};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -95,7 +95,7 @@ impl HuntResult {
     /// Returns the result for a hunt that was requested but could not run.
     pub(crate) fn skipped(cause: &str) -> HuntResult {
         HuntResult {
-            summary: format!("the hunt was skipped: {}", summarize_message(cause)),
+            summary: format!("the hunt was skipped: {}", summarize_line(cause)),
             ..HuntResult::default()
         }
     }
@@ -150,6 +150,14 @@ impl Reason {
         }
     }
 
+    /// Converts the failure of a test or of the hunt to a [`Reason`] without a `rule`.
+    pub(crate) fn from_failure(failure: &Failure) -> Reason {
+        Reason {
+            text: summarize_failure(failure),
+            ..Reason::from_test_message(&failure.to_string())
+        }
+    }
+
     /// Converts a failure message or a warning from a test process to a [`Reason`]. If the message
     /// contains [`REVIEW_MARKER`], the reason asks an instructor to review the code by hand.
     pub(crate) fn from_test_message(message: &str) -> Reason {
@@ -165,7 +173,7 @@ impl Reason {
 impl From<&str> for Reason {
     fn from(message: &str) -> Reason {
         Reason {
-            text: summarize_message(message),
+            text: summarize_failure(&Failure::from_message(message.trim_start())),
             output: message.to_string(),
             ..Reason::default()
         }
@@ -184,22 +192,6 @@ impl From<rules::Violation> for Reason {
             rule: Some(violation.rule()),
             line: violation.source_location(),
             ..Reason::from(violation.to_string())
-        }
-    }
-}
-
-impl From<&TestFailure> for Reason {
-    fn from(failure: &TestFailure) -> Reason {
-        let rule = match failure {
-            TestFailure::Failed {
-                mistake: Some(mistake),
-                ..
-            } => Some(mistake.rule.clone()),
-            _ => None,
-        };
-        Reason {
-            rule,
-            ..Reason::from_test_message(&failure.to_string())
         }
     }
 }

@@ -7,10 +7,12 @@ use crate::procfs;
 use crate::reaper;
 use crate::results::{PassedRun, REVIEW_MARKER, Reason};
 use crate::sandbox::{self, ProcessKind, SandboxPolicy};
-use crate::sanitize;
+use crate::sanitize::OutputBuffer;
 use anyhow::{Result, bail};
-use harness::{LeakPolicy, PassedLine, SimulatedRun, TestFailure, TestPass, TestRun, TrustLevel};
-use hunt::{Trial, TrialOutcome};
+use harness::{
+    FinishedTest, LeakPolicy, PassedLine, SimulatedRun, TestFailure, TestPass, TestRun, TrustLevel,
+};
+use hunt::{FinishedTrial, Trial};
 use lab::{Lab, LabPart};
 use rustix::process::getuid;
 use std::path::Path;
@@ -22,11 +24,11 @@ pub const MIN_REAL_TIME_THREAD_LIMIT: u64 = 300;
 
 /// The result of one test process, and the text that it printed.
 pub struct TestOutput {
-    pub result: Result<TestPass, TestFailure>,
+    pub test: FinishedTest,
     /// The process's output. If it was very long, the middle is missing.
     pub output: String,
-    /// Whether the test failed because the simulator could not run the code.
-    pub is_simulator_limit: bool,
+    /// The part of `output` before the failure that the test reported, or else all of it.
+    pub earlier_output: String,
 }
 
 /// Runs the tests in one binary in the sandbox.
@@ -98,7 +100,7 @@ impl TestRunner<'_> {
             Some(simulation),
             LeakPolicy::Ignore,
         ) {
-            Ok(finished) => finished.result.map_err(|failure| failure.to_string()),
+            Ok(finished) => finished.test.result.map_err(|failure| failure.to_string()),
             Err(error) => Err(error.to_string()),
         };
         // Lab 2's workload takes no snapshots.
@@ -119,7 +121,7 @@ impl TestRunner<'_> {
         trial: &Trial,
         checks: TrialChecks,
         timeout: Duration,
-    ) -> Result<TrialOutcome> {
+    ) -> Result<FinishedTrial> {
         let simulation = SimulatedRun {
             judged: checks == TrialChecks::WithAudit,
             seed: trial.seed,
@@ -131,27 +133,20 @@ impl TestRunner<'_> {
             Lab::Two => "hunt_raft",
             Lab::Three => "hunt_kvraft",
         };
-        let TestOutput {
-            result,
-            output,
-            is_simulator_limit,
-        } = self.run_sandboxed(function, timeout, Some(simulation), LeakPolicy::Ignore)?;
-        if let Err(failure) = &result
+        let TestOutput { test, output, .. } =
+            self.run_sandboxed(function, timeout, Some(simulation), LeakPolicy::Ignore)?;
+        if let Err(failure) = &test.result
             && let Some(cause) = self.describe_machine_cause(failure, &output, Clock::Simulated)
         {
             bail!("a run failed while {cause}. Fix that, and regrade.");
         }
         // Neither of these proves anything about the submission.
-        if let Err(failure) = &result
-            && (is_simulator_limit || matches!(failure, TestFailure::Hung(_)))
+        if let Err(failure) = &test.result
+            && (test.is_simulator_limit || matches!(failure, TestFailure::Hung(_)))
         {
-            return Ok(TrialOutcome {
-                warning: Some(failure.to_string()),
-                ..TrialOutcome::default()
-            });
+            return Ok(FinishedTrial::from_warning(failure.to_string()));
         }
-        let (outcome, _) = TrialOutcome::from_test_result(result, output.as_bytes());
-        Ok(outcome)
+        Ok(FinishedTrial::from_test(test, output.as_bytes()))
     }
 
     fn uid_that_runs_tests(&self) -> u32 {
@@ -189,20 +184,22 @@ impl TestRunner<'_> {
             simulation,
             left_threads: leak_policy,
         };
-        let mut output = Vec::new();
-        let finished = harness::run_test_with_details(run, &mut |bytes| {
-            sanitize::append_keeping_head_and_tail(&mut output, bytes)
-        });
-        let output = String::from_utf8_lossy(&output).into_owned();
-        match finished.result {
+        let mut buffer = OutputBuffer::default();
+        let test = harness::run_test_with_details(run, &mut |bytes| buffer.push(bytes));
+        let output = buffer.text();
+        let earlier_output = match test.failure {
+            Some(_) => buffer.text_before(test.failure_offset),
+            None => output.clone(),
+        };
+        match test.result {
             Err(failure @ TestFailure::NotStarted(_)) => match output.lines().next() {
                 Some(line) => bail!("{failure}. It printed {line:?}"),
                 None => Err(failure.into()),
             },
-            result => Ok(TestOutput {
-                result,
+            _ => Ok(TestOutput {
+                test,
                 output,
-                is_simulator_limit: finished.is_simulator_limit,
+                earlier_output,
             }),
         }
     }

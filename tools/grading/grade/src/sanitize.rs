@@ -3,17 +3,19 @@
 //! The text is truncated, its control characters are replaced, and each line is quoted with a `|`.
 //! It therefore cannot imitate the grader's own output.
 
+use harness::{DIAGNOSIS_PREFIX, Failure};
+
 /// The size to which a failed test's output is truncated.
 const MAX_OUTPUT_BYTES: usize = 4000;
 
-/// The size at which [`append_keeping_head_and_tail`] discards the middle of its buffer. It is much
+/// The size at which an [`OutputBuffer`] discards the middle of its contents. It is much
 /// larger than [`MAX_OUTPUT_BYTES`], so that the buffer's contents rarely have to be moved.
 const MAX_BUFFERED_BYTES: usize = 64 * MAX_OUTPUT_BYTES;
 
 /// The line that stands for the part of a text that was cut out.
 const OMISSION_MARKER: &str = "\n[output omitted]\n";
 
-/// The length to which each line of a [`summarize_message`] is truncated.
+/// The length to which [`summarize_line`] truncates a line.
 const MAX_HEADLINE_CHARS: usize = 400;
 
 /// Masks the control characters in `text`, truncates it, and puts an indented `|` in front of each
@@ -76,23 +78,27 @@ fn omit_middle(text: &str, head_bytes: usize, tail_bytes: usize) -> String {
     [&text[..head_end], OMISSION_MARKER, &text[tail_start..]].concat()
 }
 
-/// Returns a short summary of a failure message. The summary is the first line of `text`, plus the
-/// second line if that starts with `Why:`. Control characters are masked, and long lines are
-/// truncated.
-pub fn summarize_message(text: &str) -> String {
-    let mut lines = text.trim_start().lines().map(|line| {
-        let line = mask_control_chars(line);
-        match line.char_indices().nth(MAX_HEADLINE_CHARS) {
-            Some((end, _)) => format!("{} ...", &line[..end]),
-            None => line,
-        }
-    });
-    let first = lines.next().unwrap_or_default();
-    match lines.next() {
-        Some(second) if second.starts_with(harness::DIAGNOSIS_PREFIX) => {
-            format!("{first}\n{second}")
-        }
-        _ => first,
+/// Returns the first line of a failure, and a second line for its diagnosis if it has one. The
+/// failure comes from the submission's process, so any of its fields may have any text.
+pub fn summarize_failure(failure: &Failure) -> String {
+    let mut summary = summarize_line(&failure.to_string());
+    // Without a headline, the diagnosis is the first line.
+    if let Some(diagnosis) = &failure.diagnosis
+        && !failure.headline.trim().is_empty()
+    {
+        summary += "\n";
+        summary += &summarize_line(&format!("{DIAGNOSIS_PREFIX}{}", diagnosis.summary));
+    }
+    summary
+}
+
+/// Returns the first line of `text` that is not blank, truncated and with its control characters
+/// masked.
+pub fn summarize_line(text: &str) -> String {
+    let line = mask_control_chars(text.trim_start().lines().next().unwrap_or_default());
+    match line.char_indices().nth(MAX_HEADLINE_CHARS) {
+        Some((end, _)) => format!("{} ...", &line[..end]),
+        None => line,
     }
 }
 
@@ -134,11 +140,34 @@ fn floor_char_boundary(text: &str, index: usize) -> usize {
         .unwrap_or(0)
 }
 
-/// Appends `bytes` to `buffer`. If the buffer grows too large, only its start and its end are kept.
-pub fn append_keeping_head_and_tail(buffer: &mut Vec<u8>, bytes: &[u8]) {
-    buffer.extend_from_slice(bytes);
-    if buffer.len() > MAX_BUFFERED_BYTES {
-        buffer.drain(MAX_OUTPUT_BYTES..buffer.len() - MAX_OUTPUT_BYTES);
+/// The output of a process. If it grows too large, only its start and its end are kept.
+#[derive(Default)]
+pub struct OutputBuffer {
+    bytes: Vec<u8>,
+    dropped_bytes: usize,
+}
+
+impl OutputBuffer {
+    pub fn push(&mut self, bytes: &[u8]) {
+        self.bytes.extend_from_slice(bytes);
+        if self.bytes.len() > MAX_BUFFERED_BYTES {
+            let middle = MAX_OUTPUT_BYTES..self.bytes.len() - MAX_OUTPUT_BYTES;
+            self.dropped_bytes += middle.len();
+            self.bytes.drain(middle);
+        }
+    }
+
+    pub fn text(&self) -> String {
+        String::from_utf8_lossy(&self.bytes).into_owned()
+    }
+
+    /// Returns what is left of the first `offset` bytes of the output.
+    pub fn text_before(&self, offset: usize) -> String {
+        let dropped_before = offset
+            .saturating_sub(MAX_OUTPUT_BYTES)
+            .min(self.dropped_bytes);
+        let end = (offset - dropped_before).min(self.bytes.len());
+        String::from_utf8_lossy(&self.bytes[..end]).into_owned()
     }
 }
 
@@ -158,11 +187,11 @@ mod tests {
     #[test]
     fn headline_masks_control_characters_and_keeps_the_diagnosis() {
         assert_eq!(
-            summarize_message("a\u{202e}b\u{2028}c\nmore"),
+            summarize_failure(&Failure::from_message("a\u{202e}b\u{2028}c\nmore")),
             "a\u{fffd}b\u{fffd}c"
         );
         assert_eq!(
-            summarize_message("it hung\nWhy: it waits\nmore"),
+            summarize_failure(&Failure::from_message("it hung\nWhy: it waits\nmore")),
             "it hung\nWhy: it waits"
         );
     }
@@ -175,18 +204,38 @@ mod tests {
 
     #[test]
     fn long_output_keeps_its_start_and_its_end() {
-        let mut buffer = Vec::new();
-        append_keeping_head_and_tail(&mut buffer, b"begin\n");
+        let mut buffer = OutputBuffer::default();
+        buffer.push(b"begin\n");
         for _ in 0..100_000 {
-            append_keeping_head_and_tail(&mut buffer, b"tick tick tick\n");
+            buffer.push(b"tick tick tick\n");
         }
-        append_keeping_head_and_tail(&mut buffer, b"end\n");
-        assert!(buffer.len() <= MAX_BUFFERED_BYTES);
+        buffer.push(b"end\n");
+        assert!(buffer.bytes.len() <= MAX_BUFFERED_BYTES);
 
-        let text = truncate_output(&String::from_utf8(buffer).unwrap());
+        let text = truncate_output(&buffer.text());
         assert!(text.starts_with("begin\n"), "{text}");
         assert!(text.contains("[output omitted]"), "{text}");
         assert!(text.ends_with("end\n"), "{text}");
         assert!(text.len() < 2 * MAX_OUTPUT_BYTES);
+    }
+
+    #[test]
+    fn no_field_of_a_failure_can_add_a_line_to_its_summary() {
+        let mut failure = Failure::from_message("a\nWhy: b");
+        failure.headline += "\n{\"scores\": {}}";
+        failure.diagnosis.as_mut().unwrap().summary += "\x1b\n{\"scores\": {}}";
+        assert_eq!(summarize_failure(&failure), "a\nWhy: b\u{fffd}");
+    }
+
+    #[test]
+    fn output_is_split_at_an_offset_even_if_its_middle_was_dropped() {
+        for printed_bytes in [10, MAX_BUFFERED_BYTES] {
+            for failure_bytes in [10, MAX_BUFFERED_BYTES] {
+                let mut buffer = OutputBuffer::default();
+                buffer.push(&vec![b'p'; printed_bytes]);
+                buffer.push(&vec![b'f'; failure_bytes]);
+                assert!(buffer.text_before(printed_bytes) == buffer.text().replace('f', ""));
+            }
+        }
     }
 }

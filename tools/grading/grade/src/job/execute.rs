@@ -13,10 +13,10 @@ use crate::reached_limit::ReachedLimit;
 use crate::report::reproduce;
 use crate::results::{PassedRun, Reason};
 use crate::runner::{TestOutput, TestRunner, passed_run_with_notes};
-use crate::sanitize::{quote_failure, quote_output, summarize_message, truncate_failure};
+use crate::sanitize::{quote_failure, quote_output, summarize_line, truncate_failure};
 use crate::time_budget;
 use anyhow::{Context, Result};
-use harness::{CAN_SIMULATE, FAILED_LINE_PREFIX, TestFailure, TestPass};
+use harness::{CAN_SIMULATE, Failure, FailureKind, TestFailure, TestPass};
 use lab::{GradedTest, STUDENT_FILES};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -242,14 +242,10 @@ impl GradingJob {
             // A seed that starts late may overrun the budget, so it has a fair chance to finish.
             let available = budget_left.max(budget / 2).min(self.time_left());
             let timeout = time_budget::seed_timeout(test, available);
-            let TestOutput {
-                result,
-                output,
-                is_simulator_limit,
-            } = runner.run_test(test.function, timeout, Some(seed))?;
-            match result {
+            let finished = runner.run_test(test.function, timeout, Some(seed))?;
+            match &finished.test.result {
                 Ok(pass) => {
-                    let pass = explain_pass(&self.options, test, pass);
+                    let pass = explain_pass(&self.options, test, pass.clone());
                     print_notes_of_passed_run(&pass);
                     combined.stats = pass.stats;
                     combined.notes.extend(pass.notes);
@@ -264,14 +260,7 @@ impl GradingJob {
                     }));
                 }
                 Err(failure) => {
-                    return Ok(self.report_failed_seed(
-                        runner,
-                        test,
-                        seed,
-                        &failure,
-                        &output,
-                        is_simulator_limit,
-                    ));
+                    return Ok(self.report_failed_seed(runner, test, seed, failure, &finished));
                 }
             }
         }
@@ -288,16 +277,16 @@ impl GradingJob {
         test: &GradedTest,
         seed: u64,
         failure: &TestFailure,
-        output: &str,
-        is_simulator_limit: bool,
+        finished: &TestOutput,
     ) -> RunResult {
+        let output = &finished.output;
         let machine_cause = runner.describe_machine_cause(failure, output, Clock::Simulated);
         let limit =
             ReachedLimit::find(failure, output, &self.options).filter(|_| machine_cause.is_none());
-        let mut reason = explain_failure(&self.options, test, failure, output, limit);
+        let mut reason = explain_failure(&self.options, test, failure, finished, limit);
         // The simulator also gives up if its threads' stacks exceed --memory, which does count.
         let is_out_of_memory = matches!(limit, Some(ReachedLimit::Memory { .. }));
-        let is_simulator_limit = is_simulator_limit && !is_out_of_memory;
+        let is_simulator_limit = finished.test.is_simulator_limit && !is_out_of_memory;
         let verdict = if is_simulator_limit {
             "the simulator gave up"
         } else {
@@ -316,7 +305,7 @@ impl GradingJob {
             let cause = reason.text.lines().next().unwrap_or_default().to_string();
             let line = find_solution_line(&failure.to_string())
                 .filter(|_| may_show_messages(&self.options, test))
-                .map(summarize_message);
+                .map(summarize_line);
             return RunResult::Inconclusive(Inconclusive::SimulatorLimit { cause, line });
         }
         // Students cannot replay a test that they do not have.
@@ -361,11 +350,11 @@ fn run_in_real_time(
     }
     let monitor = ContentionMonitor::start();
     let pause_monitor = PauseMonitor::start()?;
-    let TestOutput { result, output, .. } = runner.run_test(test.function, timeout, None)?;
+    let finished = runner.run_test(test.function, timeout, None)?;
     let pause = pause_monitor.finish();
-    let failure = match result {
+    let failure = match &finished.test.result {
         Ok(pass) => {
-            let pass = explain_pass(runner.options, test, pass);
+            let pass = explain_pass(runner.options, test, pass.clone());
             let seconds = pass.stats.map_or(0.0, |stats| stats.seconds);
             print_line(&format!("passed in {seconds:.1} s"));
             print_notes_of_passed_run(&pass);
@@ -373,8 +362,8 @@ fn run_in_real_time(
         }
         Err(failure) => failure,
     };
-    let machine_cause = runner.describe_machine_cause(&failure, &output, Clock::Real);
-    let reached = ReachedLimit::find(&failure, &output, runner.options);
+    let machine_cause = runner.describe_machine_cause(failure, &finished.output, Clock::Real);
+    let reached = ReachedLimit::find(failure, &finished.output, runner.options);
     let limit = reached.filter(|_| machine_cause.is_none());
     let limit_cause = limit
         .filter(|_| CAN_SIMULATE)
@@ -391,7 +380,7 @@ fn run_in_real_time(
         _ => Obstacle::Machine,
     };
     let machine_problem = machine_cause.or(limit_cause).or(disturbance);
-    let reason = explain_failure(runner.options, test, &failure, &output, limit);
+    let reason = explain_failure(runner.options, test, failure, &finished, limit);
     print_line("FAILED");
     print_text(&quote_failure(&reason.output));
     Ok(match machine_problem {
@@ -413,17 +402,19 @@ fn may_show_messages(options: &Options, test: &GradedTest) -> bool {
 fn explain_failure(
     options: &Options,
     test: &GradedTest,
-    failure: &TestFailure,
-    test_output: &str,
+    error: &TestFailure,
+    finished: &TestOutput,
     limit: Option<ReachedLimit>,
 ) -> Reason {
     if !may_show_messages(options, test) {
         return Reason::from(WITHHELD_DETAILS_MESSAGE);
     }
-    match limit {
-        Some(limit) => failure_reason_with_test_output(&limit.explain(failure), test_output),
-        None => failure_reason_with_test_output(failure, test_output),
-    }
+    let failure = match (limit, finished.test.failure.as_deref()) {
+        (Some(limit), reported) => limit.explain(reported),
+        (None, Some(reported)) => reported.clone(),
+        (None, None) => Failure::new(FailureKind::Unreported, &error.to_string()),
+    };
+    failure_reason_with_test_output(&failure, &finished.earlier_output)
 }
 
 /// Returns as much about a pass of `test` as students may see.
@@ -437,17 +428,13 @@ fn explain_pass(options: &Options, test: &GradedTest, pass: TestPass) -> PassedR
 
 /// Converts `failure` to a [`Reason`], whose `output` is the test's output followed by the failure
 /// message.
-fn failure_reason_with_test_output(failure: &TestFailure, test_output: &str) -> Reason {
-    // The harness has printed a failure that the test reported, but that output may be incomplete.
-    let earlier_output = match (failure, test_output.rsplit_once(FAILED_LINE_PREFIX)) {
-        (TestFailure::Failed { .. }, Some((before, _))) => before,
-        _ => test_output,
-    };
+fn failure_reason_with_test_output(failure: &Failure, earlier_output: &str) -> Reason {
     let earlier_output = format!("{}\n", earlier_output.trim_end());
     let output = truncate_failure(&earlier_output, &failure.to_string());
     Reason {
         output,
-        ..Reason::from(failure)
+        rule: failure.mistake.as_ref().map(|mistake| mistake.rule.clone()),
+        ..Reason::from_failure(failure)
     }
 }
 
@@ -460,7 +447,6 @@ fn print_notes_of_passed_run(pass: &PassedRun) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::reached_limit::failure_with_message;
     use crate::sanitize::truncate_output;
 
     const DIAGNOSIS: &str = "\
@@ -477,17 +463,19 @@ Why: double vote. Server 1 voted for two candidates in term 4.
             let thread_dump = "  1 thread: ticker\n".repeat(line_count);
             let message = format!("term 4 has 2 (>1) leaders\n{DIAGNOSIS}{thread_dump}");
             let debug_output = "tick\n".repeat(line_count);
-            let test_output = format!(
-                "Test (2A): title ...\n{debug_output}{FAILED_LINE_PREFIX} after 1.0 s -- {message}"
-            );
-            let failure = failure_with_message(&message);
+            let test_output = format!("Test (2A): title ...\n{debug_output}");
+            let failure = Failure::from_message(&message);
             let reason = failure_reason_with_test_output(&failure, &test_output);
 
             let printed = quote_failure(&reason.output).replace("    | ", "");
             let on_gradescope = truncate_output(&reason.output);
             for feedback in [printed, on_gradescope] {
                 assert!(feedback.starts_with("Test (2A): title"), "{feedback}");
-                assert_eq!(feedback.matches(DIAGNOSIS).count(), 1, "{feedback}");
+                assert_eq!(
+                    feedback.matches(DIAGNOSIS.trim_end()).count(),
+                    1,
+                    "{feedback}"
+                );
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Tells a student how to reproduce a simulated failure locally.
 
 use crate::build::GRADED_TEST_TARGET;
-use hunt::{Failure, Trial};
+use hunt::{Finding, Trial};
 use lab::{Lab, LabPart};
 
 const SEED_PORTABILITY_NOTE: &str =
@@ -19,13 +19,13 @@ pub fn failed_seed_instructions(lab: Lab, function: &str, seed: u64) -> String {
 }
 
 /// Returns indented instructions for reproducing the bug that the hunt found.
-pub fn hunt_failure_instructions(part: LabPart, failure: &Failure) -> String {
+pub fn hunt_failure_instructions(part: LabPart, finding: &Finding) -> String {
     let describe = |label: &str, trial: &Trial| {
         format!("{label}, with seed {}:\n  {}\n", trial.seed, trial.scenario)
     };
-    let smallest = &failure.smallest;
-    let mut text = describe("The first run that failed", &failure.first);
-    if smallest.scenario != failure.first.scenario {
+    let smallest = &finding.smallest;
+    let mut text = describe("The first run that failed", &finding.first);
+    if smallest.scenario != finding.first.scenario {
         text += &describe("The smallest run that failed in the same way", smallest);
     }
 

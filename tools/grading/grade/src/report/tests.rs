@@ -7,7 +7,7 @@ use crate::hunt_stage::summarize_search;
 use crate::results::{GradingResult, HuntResult, PassedRun, Reason};
 use crate::scoring::{Scoreboard, TestProgress};
 use harness::PassedLine;
-use hunt::{Failure, SearchResult, Trial};
+use hunt::{Finding, FinishedSearch, Trial};
 use lab::{Lab, LabPart};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -57,33 +57,34 @@ fn build_failure_result() -> GradingResult {
 
 /// Returns the sample scoreboard with the result of a hunt. The hunt was planned for 20 s, and
 /// actually ran `trials` trials in `seconds` seconds.
-fn scoreboard_with_hunt(trials: u64, seconds: u64, failure: Option<Failure>) -> Scoreboard {
-    let search_result = SearchResult {
-        runs: trials,
-        took: Duration::from_secs(seconds),
-        warning: None,
-        failure,
-    };
+fn scoreboard_with_hunt(trials: u64, seconds: u64, finding: Option<Finding>) -> Scoreboard {
+    let mut search_result = FinishedSearch::default();
+    search_result.runs = trials;
+    search_result.took = Duration::from_secs(seconds);
+    search_result.finding = finding;
     let mut scoreboard = sample_scoreboard();
     scoreboard.result.hunt = Some(HuntResult {
         summary: summarize_search(&search_result, Duration::from_secs(20)),
         seconds: Some(seconds as f64),
-        bug: search_result.failure.map(|failure| failure.message.into()),
+        bug: search_result
+            .finding
+            .map(|finding| Reason::from_failure(&finding.failure)),
         taken: 0.0,
     });
     scoreboard
 }
 
-fn sample_hunt_failure() -> Failure {
+fn sample_hunt_failure() -> Finding {
     let trial = |seed, scenario: &str| Trial {
         seed,
         scenario: scenario.parse().unwrap(),
     };
-    Failure {
-        first: trial(3, "5 servers, 2 clients: loss, crash"),
-        smallest: trial(4, "3 servers, 1 client: crash"),
-        message: "Election Safety: two leaders\nterm 5".to_string(),
-    }
+    let mut finding = Finding::new(
+        trial(3, "5 servers, 2 clients: loss, crash"),
+        harness::Failure::from_message("Election Safety: two leaders\nterm 5"),
+    );
+    finding.smallest = trial(4, "3 servers, 1 client: crash");
+    finding
 }
 
 fn undecided_gate_test() -> TestProgress {
