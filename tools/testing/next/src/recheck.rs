@@ -85,30 +85,13 @@ impl<'a> FailureTracker<'a> {
         failure.first_test = self.first_test.to_string();
         failure.search_command = self.command.clone();
 
-        let mut is_new = true;
-        for old in self.failures() {
-            // A failure that every seed has does not depend on the build.
-            let is_same_build = old.kind == kind || old.frequency == FailureFrequency::EverySeed;
-            if old.test != failure.test || !is_same_build {
-                continue;
-            }
-            if old.frequency == FailureFrequency::SomeSeeds && self.runner.explicit_seed().is_some()
-            {
-                // The user's seed may have failed for another reason, so keep the rare one.
-                failure = old;
-                is_new = false;
-                break;
-            }
-            self.memory.forget(&old);
-            // An edit that breaks every seed does not make a rare bug in the same test go away.
-            let is_unchanged = old.seed == seed && old.headline == failure.headline;
-            if old.frequency != FailureFrequency::EverySeed || (is_unchanged && is_new) {
-                failure.frequency = old.frequency;
-                is_new = false;
-            }
+        let has_explicit_seed = self.runner.explicit_seed().is_some();
+        let update = plan_update(self.failures(), failure, has_explicit_seed);
+        for old in &update.replaced {
+            self.memory.forget(old);
         }
-        self.memory.remember(&failure);
-        is_new.then_some(failure)
+        self.memory.remember(&update.failure);
+        update.is_new.then_some(update.failure)
     }
 
     /// Tries a few more seeds of a new failure, and remembers whether they all fail.
@@ -192,6 +175,52 @@ impl<'a> FailureTracker<'a> {
     }
 }
 
+/// How a test's failure changes the memory.
+struct MemoryUpdate {
+    /// The failures to forget.
+    replaced: Vec<RememberedFailure>,
+    /// The failure to remember.
+    failure: RememberedFailure,
+    /// Whether the frequency of `failure` has yet to be sampled.
+    is_new: bool,
+}
+
+/// Combines a test's latest `failure` with those that are already `remembered`.
+fn plan_update(
+    remembered: Vec<RememberedFailure>,
+    mut failure: RememberedFailure,
+    has_explicit_seed: bool,
+) -> MemoryUpdate {
+    let mut replaced = Vec::new();
+    let mut is_new = true;
+    for old in remembered {
+        // A failure that every seed has does not depend on the build.
+        let is_same_build =
+            old.kind == failure.kind || old.frequency == FailureFrequency::EverySeed;
+        if old.test != failure.test || !is_same_build {
+            continue;
+        }
+        if old.frequency == FailureFrequency::SomeSeeds && has_explicit_seed {
+            // The user's seed may have failed for another reason, so keep the rare one.
+            failure = old;
+            is_new = false;
+            break;
+        }
+        replaced.push(old.clone());
+        // An edit that breaks every seed does not make a rare bug in the same test go away.
+        let is_unchanged = old.seed == failure.seed && old.headline == failure.headline;
+        if old.frequency != FailureFrequency::EverySeed || (is_unchanged && is_new) {
+            failure.frequency = old.frequency;
+            is_new = false;
+        }
+    }
+    MemoryUpdate {
+        replaced,
+        failure,
+        is_new,
+    }
+}
+
 /// Shares the time for rechecks among `failures`, in proportion to their numbers of seeds.
 pub fn plan_rechecks(failures: Vec<RememberedFailure>) -> Vec<Recheck> {
     let total_seeds: u32 = failures.iter().map(max_seeds).sum();
@@ -220,12 +249,14 @@ mod tests {
     use super::*;
     use FailureFrequency::{EverySeed, SomeSeeds, Unknown};
 
+    fn failure(seed: u64, frequency: FailureFrequency) -> RememberedFailure {
+        let mut failure = RememberedFailure::new(RunKind::Quick, "test", Some(seed));
+        failure.frequency = frequency;
+        failure
+    }
+
     fn budgets_in_millis(frequencies: &[FailureFrequency]) -> Vec<u128> {
-        let failures = frequencies.iter().map(|frequency| {
-            let mut failure = RememberedFailure::new(RunKind::Quick, "test", Some(1));
-            failure.frequency = *frequency;
-            failure
-        });
+        let failures = frequencies.iter().map(|frequency| failure(1, *frequency));
         let rechecks = plan_rechecks(failures.collect());
         rechecks
             .iter()
@@ -239,5 +270,28 @@ mod tests {
         assert_eq!(budgets_in_millis(&[EverySeed]), [250]);
         assert_eq!(budgets_in_millis(&[SomeSeeds, Unknown]), [2500, 2500]);
         assert_eq!(budgets_in_millis(&[SomeSeeds, EverySeed]), [4761, 238]);
+    }
+
+    #[test]
+    fn a_seed_that_the_user_chose_does_not_replace_a_rare_failure() {
+        for (frequency, has_explicit_seed, kept_seed) in [
+            (SomeSeeds, true, 1),
+            (SomeSeeds, false, 2),
+            (EverySeed, true, 2),
+        ] {
+            let remembered = vec![failure(1, frequency)];
+            let update = plan_update(remembered, failure(2, Unknown), has_explicit_seed);
+            assert_eq!(update.failure.seed, Some(kept_seed));
+            assert_eq!(update.replaced.is_empty(), kept_seed == 1);
+        }
+    }
+
+    #[test]
+    fn a_failure_that_may_be_rare_is_not_sampled_again() {
+        // A new sample could find that every seed fails, which would shorten the recheck.
+        for (frequency, is_sampled) in [(SomeSeeds, false), (Unknown, false), (EverySeed, true)] {
+            let update = plan_update(vec![failure(1, frequency)], failure(2, Unknown), false);
+            assert_eq!(update.is_new, is_sampled, "{frequency:?}");
+        }
     }
 }
