@@ -4,7 +4,7 @@ mod wrong_write;
 
 use super::applied_logs::find_snapshot_source;
 use super::client_requests::ClientRequest;
-use super::command_log::LogEntry;
+use super::command_log::{AppliedEntry, LogEntry};
 use super::service_analysis::ServiceAnalysis;
 use super::trace::{Attempt, Delivery, OperationTrace, StartUse, Trace};
 use crate::analysis::coverage::{Source, TEST_START};
@@ -161,7 +161,29 @@ impl<'a> ServiceAnalysis<'_, 'a> {
         match next {
             _ if !is_recorded || !logs.are_snapshots_visible => Delivery::Unknown,
             Some(next) => Delivery::Skipped(next.event),
+            None if applies
+                .last()
+                .is_some_and(|last| self.may_follow(last, entry)) =>
+            {
+                Delivery::Unknown
+            }
             None => Delivery::NotYet,
         }
+    }
+
+    /// Whether `apply` may be of a later entry than `entry`, although their indexes do not show it.
+    fn may_follow(&self, apply: &AppliedEntry<'_>, entry: &LogEntry<'_>) -> bool {
+        if apply.index.and(entry.index).is_none() && !self.covers(Source::Entries, TEST_START) {
+            return true;
+        }
+        // A command that was first started after a server had applied the entry comes later.
+        let mut calls = self.servers.start_calls.iter();
+        let Some(first_call) = calls.find(|call| call.digest == apply.event.digest) else {
+            return false;
+        };
+        self.command_log().applies.iter().any(|other| {
+            other.event.digest == entry.call.digest
+                && (entry.call.at..first_call.at).contains(&other.event.at)
+        })
     }
 }

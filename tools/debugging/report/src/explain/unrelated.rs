@@ -70,7 +70,9 @@ fn has_applied_command_since(
 ) -> bool {
     let logs = analysis.applied_logs();
     if let Some(command) = logs.commands_applied_by(server).last() {
-        return logs.sent.first_sent(command.digest) > Some(time);
+        // A later restart may have undone the recovery, as it does if the log is not persisted.
+        let restart = analysis.last_restart(server, command.at, analysis.end);
+        return restart.is_none() && logs.sent.first_sent(command.digest) > Some(time);
     }
     let commands = || analysis.servers.marks.iter();
     let Some(applied) = commands().rfind(|event| event.server == server && event.is_applied())

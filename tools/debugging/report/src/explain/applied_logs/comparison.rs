@@ -90,6 +90,9 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
             comparison.successors.entry(command).or_default().push(step);
         }
         // A retried command is at several indexes. Its neighbors show which of them was applied.
+        for step in 0..comparison.steps.len() {
+            comparison.narrow_first_indexes(step);
+        }
         for &(previous, step) in pairs.iter().chain(pairs.iter().rev()) {
             comparison.narrow_indexes(previous, step);
         }
@@ -119,6 +122,19 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
         })
     }
 
+    /// If a server began with `step`, keeps only those possible indexes at which a log may begin.
+    /// Does nothing if there are none.
+    fn narrow_first_indexes(&mut self, step: usize) {
+        if !matches!(self.steps[step].base, PriorState::Empty) {
+            return;
+        }
+        let mut indexes = self.indexes[step].clone();
+        indexes.retain(|index| self.is_next_command(0, *index));
+        if !indexes.is_empty() {
+            self.indexes[step] = indexes;
+        }
+    }
+
     /// Removes those possible log indexes of `previous` and `step` that would not make them
     /// consecutive entries. Does nothing if that would remove all of them.
     fn narrow_indexes(&mut self, previous: usize, step: usize) {
@@ -145,6 +161,12 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
             commands.any(|command| command.is_none_or(|command| !self.applied.contains(&command)))
         };
         last < index && (last + 1..index).all(may_be_no_op)
+    }
+
+    /// Like [`Self::is_next_index`], but a no-op must have been sent at each index in between.
+    fn is_next_command(&self, last: u64, index: u64) -> bool {
+        let has_no_op = |index| self.sent.commands_at(index).any(|sent| sent.is_none());
+        last < index && (last + 1..index).all(has_no_op)
     }
 
     /// Whether it was correct to apply `step` right after `previous`. It was if their log indexes
@@ -284,8 +306,11 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
                     return None;
                 };
                 let is_certain = match step.base {
-                    PriorState::Empty => index == 1,
-                    PriorState::Step(previous) => self.indexes[previous] == [index - 1],
+                    PriorState::Empty => self.is_next_command(0, index),
+                    PriorState::Step(previous) => match self.indexes[previous][..] {
+                        [last] => self.is_next_command(last, index),
+                        _ => false,
+                    },
                     PriorState::Snapshot { .. } | PriorState::Unknown => false,
                 };
                 if !is_certain {

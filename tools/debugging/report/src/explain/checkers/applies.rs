@@ -1,6 +1,7 @@
 //! A checker for the order in which a server applies entries.
 
 use super::applied_order::APPLY_IN_ORDER_RULE;
+use super::restores::DELIVER_SNAPSHOT_HELP;
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::Diagnosis;
@@ -49,12 +50,14 @@ fn check_apply(
         .rpcs
         .iter()
         .rfind(|rpc| rpc.is_snapshot_for(server) && rpc.has_arrived_by(at));
+    // Only the tests of part 2D record the snapshots on the apply channel.
+    let shows_deliveries = analysis.servers.snapshot_transfers.iter().len() > 0;
     let summary = if index <= last_applied {
         format!(
             "out-of-order apply. Server {server} applied entry {index} after entry \
                  {last_applied}."
         )
-    } else if snapshot.is_none() {
+    } else if snapshot.is_none() || shows_deliveries {
         let in_snapshot = delivered_snapshot_index(analysis, server, TEST_START..=at)?;
         let skipped = find_skipped_command(analysis, last_applied.max(in_snapshot), apply)?;
         format!("out-of-order apply. Server {server} applied entry {index} before entry {skipped}.")
@@ -71,7 +74,11 @@ fn check_apply(
             "check that neither commitIndex nor lastApplied can decrease",
         )
         .help_if(
-            snapshot.is_some(),
+            snapshot.is_some() && index > last_applied,
+            DELIVER_SNAPSHOT_HELP,
+        )
+        .help_if(
+            snapshot.is_some() && index <= last_applied,
             "ignore a snapshot that ends at or before commitIndex",
         );
     Some(diagnosis)

@@ -462,7 +462,11 @@ fn check_commit_index_was_sent(analysis: &Analysis<'_>, rpc: &RaftRpc) -> Option
 
 /// Finds a server that has a command and knows that it is committed, but never applies it.
 pub(super) fn find_missing_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    if !analysis.covers(Source::Commands, TEST_START) || !analysis.indexes_match_tests() {
+    // A missing request may have shown a blank entry that the service's indexes do not count.
+    if !analysis.covers(Source::Commands, TEST_START)
+        || !analysis.covers(Source::Entries, TEST_START)
+        || !analysis.indexes_match_tests()
+    {
         return None;
     }
     (0..analysis.servers.count)
@@ -511,7 +515,6 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
     let delivers_entry_in_snapshot =
         |rpc: &RaftRpc| rpc.is_snapshot_for(server) && rpc.index >= Some(index);
     if !is_active_later
-        || !analysis.shows_all_sent_snapshots()
         || analysis.rpcs.iter().any(delivers_entry_in_snapshot)
         || applies().any(|apply| find_mismatched_start(analysis, apply).is_some())
     {

@@ -29,12 +29,14 @@ fn check_reply(
     let attempt = traced.final_attempt()?;
     let server = handler.server;
     let is_write = traced.operation.call.what.written_value().is_some();
-    let is_outstanding = |entry| {
-        analysis.command_log().fate(entry) == Fate::Replaced
-            || matches!(
-                analysis.delivery(entry, server, handler.answered),
-                Delivery::NotYet
-            )
+    let is_outstanding = |entry| match analysis.delivery(entry, server, handler.answered) {
+        Delivery::NotYet => true,
+        // If Raft delivers an entry that is replaced elsewhere, the handler is not to blame.
+        Delivery::Applied(_) => false,
+        _ => {
+            analysis.command_log().fate(entry) == Fate::Replaced
+                && analysis.covers(Source::Conversions, entry.call.at)
+        }
     };
     let needs_entry = is_write || attempt.start == StartUse::Called;
     if !needs_entry || !traced.has_all_entries || !traced.entries().all(is_outstanding) {

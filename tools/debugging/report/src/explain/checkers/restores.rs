@@ -18,6 +18,9 @@ use std::time::Duration;
 const RESTORE_RULE: &str =
     "a follower resets its state machine from a snapshot that it installs (Figure 13, step 8)";
 
+pub(super) const DELIVER_SNAPSHOT_HELP: &str =
+    "after InstallSnapshot, send the snapshot on the apply channel before later entries";
+
 /// Finds a service that skipped the entries in an acknowledged snapshot without restoring it.
 pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
     let jump = analysis.applied_logs().first_out_of_order_apply?;
@@ -152,6 +155,6 @@ fn diagnose_unrestored_snapshot(snapshot: &RaftRpc) -> Diagnosis {
     Diagnosis::new(summary, RESTORE_RULE)
         .with_cause(snapshot.cite_reply())
         .note("either Raft did not deliver the snapshot, or the service ignored it".to_string())
-        .help("after InstallSnapshot, send the snapshot on the apply channel before later entries")
+        .help(DELIVER_SNAPSHOT_HELP)
         .help("in the apply loop, restore every snapshot that is newer than the service's state")
 }
