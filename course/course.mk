@@ -97,8 +97,9 @@ mutants:
 right:
 	course/check --of right
 
-# Each of the four long random checks has a short version in CI or in the full check.
-SOAK_CHECKS = tests/switches hunt/ten-minutes class/evenings grader-faults/every-pair 'platforms/arm-*'
+# Each of the five long random checks has a short version in CI or in the full check.
+SOAK_CHECKS = tests/switches tests/planted-bugs hunt/ten-minutes class/evenings \
+  grader-faults/every-pair 'platforms/arm-*'
 
 full-check:
 	.ci/full-check $(SOAK_CHECKS)

@@ -8,6 +8,7 @@ mod hunt;
 mod languages;
 mod lint;
 mod mutants;
+mod planted_bugs;
 mod platforms;
 mod play;
 mod promises;
@@ -173,6 +174,16 @@ pub const FUNCTION_CHECKS: &[FunctionCheck] = &[
         "store/build-command",
         store::check_build_command,
         "The prompt's build command starts the new code, and stops if that fails.",
+    ),
+    check(
+        "tests/planted-bugs",
+        planted_bugs::check_many,
+        "Classic bugs get only true diagnoses, in random designs and truncated recordings.",
+    ),
+    check(
+        "tests/planted-bugs-sample",
+        planted_bugs::check_sample,
+        "A fixed sample of the planted bugs' failures gets only true diagnoses.",
     ),
     check(
         "wire-formats/correct-solution",

@@ -27,6 +27,12 @@ impl<T> Ring<T> {
         self.items.push_back(item);
     }
 
+    pub(crate) fn drop_oldest_percent(&mut self, percent: usize) {
+        let count = self.items.len() * percent / 100;
+        self.items.drain(..count);
+        self.dropped += count as u64;
+    }
+
     /// Returns the newest item.
     pub(crate) fn last_mut(&mut self) -> Option<&mut T> {
         self.items.back_mut()

@@ -13,6 +13,7 @@ impl Recording {
     /// Copies and decodes the data of the current test, which passed or failed at time `end`.
     /// `focus` is the operation, command or server that the failure concerns.
     pub fn capture(end: Duration, focus: Option<Focus>) -> Recording {
+        record::drop_oldest_if_requested();
         let servers = record::with_cluster_events(|events| events.clone());
         let operations = record::with_operations(|operations| operations.history());
         let recording = record::with_rpcs(|recorded, _| {
