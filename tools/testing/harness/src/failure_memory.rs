@@ -77,9 +77,13 @@ impl RememberedFailure {
 
     /// Returns the lines to print if the user has replayed this failure, and the run passed.
     pub fn passed_replay_note(&self) -> String {
+        let subject = match self.kind {
+            RunKind::Hunt => "the hunt",
+            _ => &self.test,
+        };
         format!(
-            "note: this seed failed before. Its pass proves no fix, because an edit can change the \
-             run.\n  To search for the failure again, run:\n    {}\n",
+            "note: {subject} failed with this seed before.\n  Its pass proves no fix, because an \
+             edit can change the run. To search again, run:\n    {}\n",
             self.search_command
         )
     }
