@@ -126,7 +126,7 @@ pub struct Options {
     /// many points. With `gate`, the total score is zero if any of them fails.
     #[arg(long, value_name = "N|gate")]
     pub extra: Option<ExtraTestPolicy>,
-    /// With --extra, include the extra tests that docs/tests.md lists as additional.
+    /// With --extra, include the extra tests that docs/tests.md marks with a dagger.
     #[arg(long, requires = "extra")]
     all_extra: bool,
     /// The maximum number of runs of each test. If the grader has to simulate, each is one seed.

@@ -137,8 +137,8 @@ faults! {
     SlowRestarts, "slow restarts", Reactive, 0, [1, 1],
         "A crashed server restarts after 0.1 to 1 s, instead of within 50 ms.";
     Adaptive, "adaptive", Episodic, 300, [110, 0],
-        "Messages and threads are held until their server changes, and random moves provoke that \
-         change. Between two series of moves, pending work must complete.";
+        "Messages and threads are delayed while other faults cause an event such as an election. \
+         Pending work must then complete before the next round.";
     [retired:
         LeaderTwice = "leader changes twice",
         LeaderAgain = "leader again",
