@@ -145,7 +145,7 @@ function showLogTable() {
   const centerIndex = focusIndex || Math.max(...logs.map((log) => log.commitIndex));
   const { firstIndex, lastIndex, columnChars } = chooseLogColumns(logs, centerIndex);
 
-  byId("logs-time").textContent = `Logs at ${formatTime(time)}`;
+  byId("logs-time").textContent = `Inferred logs at ${formatTime(time)}`;
   byId("logs-summary").textContent = focusIndex ? summarizeLogIndex(focusIndex, logs) : "";
   byId("logs-summary").title = byId("logs-summary").textContent;
   byId("logs-snapshot-legend").hidden = !data.hasUnclearSnapshots;
