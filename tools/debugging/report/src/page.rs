@@ -205,7 +205,7 @@ fn report_json(
         "undeliveredSnapshot": find_undelivered_snapshot(analysis),
         "rule": diagnosis.map(|diagnosis| diagnosis.rule),
         // The server that the diagnosis blames, or null.
-        "offender": diagnosis.and_then(|diagnosis| blamed_server(&diagnosis.summary)),
+        "offender": diagnosis.and_then(|diagnosis| diagnosis.offender),
         "lanes": lanes,
         // The Raft logs: all distinct entries as [term, command], the changes to each server's
         // log, and the reasons why parts of the logs are unknown.
@@ -225,18 +225,6 @@ fn report_json(
         "findings": counterexamples.iter().map(counterexample_json).collect::<Vec<Value>>(),
         "messages": rpc_table,
     })
-}
-
-/// Returns the server at fault, if the summary of a diagnosis names one. A summary is the kind of
-/// bug, and then a sentence that starts with whatever is at fault.
-fn blamed_server(summary: &str) -> Option<usize> {
-    let (_, sentence) = summary.split_once(". ")?;
-    let (noun, rest) = sentence.split_once(' ')?;
-    let number = rest.split(|c: char| !c.is_ascii_digit()).next()?;
-    number
-        .parse()
-        .ok()
-        .filter(|_| matches!(noun, "Server" | "Leader"))
 }
 
 fn counterexample_json(counterexample: &Counterexample) -> Value {
@@ -366,17 +354,5 @@ mod tests {
         assert_eq!(find("20 0>2 snapshot 2 9/2 yes"), None);
         assert_eq!(find("20 0>1 snapshot 2 2/2 yes"), None);
         assert_eq!(find("20 0>1 snapshot 2 7/2 yes; 30 apply 1 8 d"), None);
-    }
-
-    #[test]
-    fn only_the_subject_of_a_diagnosis_is_blamed() {
-        for (summary, server) in [
-            ("double vote. Server 4 voted for two candidates.", Some(4)),
-            ("stuck. Leader 12's requests to server 1 repeat.", Some(12)),
-            ("early return. A clerk ignored server 2.", None),
-            ("lost entry. Entry 3 is missing on server 1.", None),
-        ] {
-            assert_eq!(blamed_server(summary), server, "{summary}");
-        }
     }
 }

@@ -40,6 +40,8 @@ pub struct Diagnosis {
     help: Vec<&'static str>,
     /// The line in `help` that tells the student to persist, if there is one.
     persist_help: Option<&'static str>,
+    /// The server that broke the rule, if the recording shows it.
+    pub(crate) offender: Option<usize>,
     /// The code that has the bug, if the recording shows it.
     pub(crate) layer: Option<Layer>,
     /// How the bug relates to the failure.
@@ -78,9 +80,16 @@ impl Diagnosis {
             rule,
             help: Vec::new(),
             persist_help: None,
+            offender: None,
             layer: None,
             relevance: Relevance::Unknown,
         }
+    }
+
+    /// Sets the server that broke the rule. The failure report marks it.
+    pub(crate) fn with_offender(mut self, server: usize) -> Diagnosis {
+        self.offender = Some(server);
+        self
     }
 
     /// Cites the entry in which the bug occurred. The failure report opens with it selected.

@@ -539,6 +539,7 @@ impl<'a> LogEvidence<'a> {
                     accepts (Figure 2, AppendEntries, step 5)";
         let restart = analysis.last_restart(server, rpc.sent, at);
         let diagnosis = Diagnosis::new(summary, rule)
+            .with_offender(server)
             .help_if(restart.is_some(), COMMIT_INDEX_AT_STARTUP_HELP)
             .with_cause(cause)
             .with_evidence(evidence)
@@ -586,6 +587,7 @@ impl<'a> LogEvidence<'a> {
         let majority_rule = "an entry is committed only once a majority has it (section 5.3)";
         if restart.is_some() {
             return Diagnosis::new(summary, majority_rule)
+                .with_offender(server)
                 .with_cause(cause)
                 .with_context(restart)
                 .note(format!(
@@ -597,6 +599,7 @@ impl<'a> LogEvidence<'a> {
             let rule = "a leader commits by counting replicas only for entries from its current \
                         term (Figure 8)";
             return Diagnosis::new(summary, rule)
+                .with_offender(server)
                 .with_cause(cause)
                 .note("no entry from the leader's own term was on a majority yet".to_string())
                 .help("advance commitIndex to N only if log[N].term equals currentTerm");
@@ -611,6 +614,7 @@ impl<'a> LogEvidence<'a> {
             analysis.servers.count
         );
         Diagnosis::new(summary, majority_rule)
+            .with_offender(server)
             .with_cause(cause)
             .note(replicas)
             .help("check the majority calculation where the leader advances commitIndex")

@@ -130,6 +130,7 @@ fn diagnose_zero_last_term(analysis: &Analysis<'_>, vote: &RaftRpc) -> Option<Di
         vote.from
     );
     let diagnosis = Diagnosis::new(summary, LAST_LOG_TERM_RULE)
+        .with_offender(vote.from)
         .with_cause(vote.cite_request())
         .help_if(
             analysis.servers.has_snapshots,
@@ -156,6 +157,7 @@ fn diagnose_candidate_log(
     );
     let restart = analysis.last_restart(candidate, entry.proof.at, vote.sent);
     let diagnosis = Diagnosis::new(summary, LAST_LOG_TERM_RULE)
+        .with_offender(candidate)
         .with_cause(cause)
         .with_evidence(cite_required_entry(entry))
         .help_to_persist(restart.is_some(), PERSIST_ENTRIES_HELP)
@@ -192,6 +194,7 @@ fn diagnose_voter_log(
     let rule = "a server votes only for a candidate whose log is at least as up-to-date as its \
                 own (section 5.4.1)";
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(voter)
         .with_cause(cause.with_index(entry.index))
         .with_evidence(cite_required_entry(entry));
     let diagnosis = add_possible_causes_of_lost_entry(diagnosis, analysis, voter, entry, answered)
@@ -236,6 +239,7 @@ pub(crate) fn diagnose_lost_entry(
         KEEP_ENTRIES_RULE
     };
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(server)
         .with_cause(cause.with_index(entry.index))
         .with_evidence(cite_required_entry(entry));
     add_possible_causes_of_lost_entry(diagnosis, analysis, server, entry, end)
@@ -412,6 +416,7 @@ fn check_prev_entry(
         "wrong acceptance. Server {to} accepted entries after one that no leader had sent it."
     );
     let diagnosis = Diagnosis::new(summary, CONSISTENCY_CHECK_RULE)
+        .with_offender(to)
         .with_cause(rpc.cite_reply().with_index(index))
         .note(format!(
             "no leader had sent it entry {index} with term {term}"
@@ -452,6 +457,7 @@ pub(super) fn find_changed_entry_term(analysis: &Analysis<'_>) -> Option<Diagnos
         let is_previous_entry =
             |rpc: &RaftRpc| rpc.kind == RpcKind::Append && rpc.index == Some(index);
         let diagnosis = Diagnosis::new(summary, rule)
+            .with_offender(from)
             .with_cause(rpc.cite_request().with_index(index))
             .with_evidence(original.first_rpc.cite_request().with_index(index))
             .help_if(
@@ -513,6 +519,7 @@ fn diagnose_future_term(rpc: &RaftRpc, entry_term: u64) -> Option<Diagnosis> {
     );
     let rule = "an entry has the term in which a leader received it (section 5.3)";
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(server)
         .with_cause(rpc.cite_request())
         .help_if(
             rpc.kind == RpcKind::Vote,
@@ -669,6 +676,7 @@ fn check_applied_entry(
         CONSISTENCY_CHECK_RULE
     };
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(server)
         .with_cause(append.cite_reply().with_index(index))
         .with_evidence(Citation::of_command(apply))
         .note(format!(
@@ -756,6 +764,7 @@ fn check_entry_restored_by_restart(
         "lost entry. After a restart, server {server} had an entry {index} that it had replaced."
     );
     let diagnosis = Diagnosis::new(summary, PERSIST_ENTRIES_RULE)
+        .with_offender(server)
         .with_cause(replacement.cite_reply().with_index(index))
         .with_evidence(Citation::of_command(apply))
         .note(format!(

@@ -79,6 +79,7 @@ fn diagnose_term_regression(
         );
         let rule = "a server persists currentTerm before it responds to an RPC (Figure 2, State)";
         return Diagnosis::new(summary, rule)
+            .with_offender(server)
             .with_context(analysis.last_restart(server, newer.earliest, older.latest))
             .with_cause(cause)
             .with_evidence(evidence)
@@ -97,6 +98,7 @@ fn diagnose_term_regression(
                 .is_some_and(|answered| answered <= older.latest)
     });
     Diagnosis::new(summary, REJECT_STALE_TERM_RULE)
+        .with_offender(server)
         .with_cause(cause)
         .with_evidence(evidence)
         .with_context(stale_snapshot.map(RaftRpc::cite_reply))
@@ -252,6 +254,7 @@ fn diagnose_double_vote(
     let summary = format!("double vote. Server {voter} voted for two candidates in term {term}.");
     let rule = "a server votes for at most one candidate in a term (section 5.2)";
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(voter)
         .with_cause(cause)
         .with_evidence(evidence)
         .with_context(restart)
@@ -319,6 +322,7 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
     let rule = "a candidate becomes leader only with votes from a majority in its term \
                     (section 5.2)";
     Diagnosis::new(summary, rule)
+        .with_offender(server)
         .with_cause(leader.cite())
         .note(votes)
         .help_if(
@@ -371,6 +375,7 @@ fn diagnose_request_with_wrong_term(
     );
     let rule = "the term of a request is the sender's currentTerm (Figures 2 and 13)";
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(server)
         .with_cause(claim.cite())
         .with_evidence(earlier.cite_request())
         .help("where you build the request, set its term to currentTerm");

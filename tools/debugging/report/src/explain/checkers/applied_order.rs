@@ -141,6 +141,7 @@ fn diagnose_skip_at_start(
     let entry = jump.entry_name();
     let summary = format!("skipped entries. Server {server} began with {entry}{occasion}.");
     let diagnosis = Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
+        .with_offender(server)
         .with_cause(Citation::of_conversion(jump.command).with_index(jump.index))
         .help_if(has_snapshots && restart.is_some(), ATOMIC_SAVE_HELP)
         .help_if(
@@ -195,6 +196,7 @@ fn diagnose_out_of_order_apply(
         jump.entry_name()
     );
     Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
+        .with_offender(server)
         .with_cause(Citation::of_conversion(jump.command).with_index(jump.index))
         .with_evidence(Citation::of_conversion(previous).with_index(last_applied))
         .with_context(snapshot.map(RaftRpc::cite_reply))
@@ -229,6 +231,7 @@ fn diagnose_gap_in_unrecorded_entries(
         "skipped entries. Server {server} missed the command that is entry {missed} elsewhere."
     );
     Diagnosis::new(summary, STATE_MACHINE_RULE)
+        .with_offender(server)
         .with_cause(Citation::of_conversion(jump.command).with_index(jump.index))
         .with_evidence(Citation::of_conversion(previous).with_index(jump.last_applied))
         .with_context(Some(request))
@@ -259,6 +262,7 @@ fn diagnose_skip_after_snapshot(
         "snapshot gap. Server {server} skipped the entries between its snapshot and entry {index}."
     );
     Diagnosis::new(summary, SNAPSHOT_COVERAGE_RULE)
+        .with_offender(server)
         .with_cause(Citation::of_conversion(taken).with_index(last_applied))
         .with_evidence(Citation::of_conversion(restored))
         .with_evidence(Citation::of_conversion(jump.command).with_index(jump.index))

@@ -65,6 +65,7 @@ fn check_apply(
         return None;
     };
     let diagnosis = Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
+        .with_offender(server)
         .with_cause(Citation::of_command(apply))
         .with_context(previous.map(Citation::of_command))
         .with_context(snapshot.map(RaftRpc::cite_reply))

@@ -158,6 +158,7 @@ pub(super) fn diagnose_wrong_rejection(analysis: &Analysis<'_>, rpc: &RaftRpc) -
                 prevLogIndex (Figure 2, AppendEntries)";
     let other_vote = find_vote_for_rival(analysis, rpc);
     Diagnosis::new(summary, rule)
+        .with_offender(follower)
         .with_cause(rpc.cite_reply())
         .help_if(
             other_vote.is_some(),
@@ -258,6 +259,7 @@ pub(super) fn find_rejection_after_snapshot(analysis: &Analysis<'_>) -> Option<D
                     discards its whole log (Figure 13, steps 6 and 7)";
         let restart = analysis.last_restart(follower, snapshot.sent, last.sent);
         let diagnosis = Diagnosis::new(summary, rule)
+            .with_offender(follower)
             .with_cause(snapshot.cite_reply().with_index(index))
             .with_evidence(last.cite_reply())
             .note(format!(
@@ -320,6 +322,7 @@ pub(super) fn find_repeated_snapshot(analysis: &Analysis<'_>) -> Option<Diagnosi
         let rule = "after a successful reply, a leader updates nextIndex and matchIndex (Figure \
                     2, Leaders)";
         let diagnosis = Diagnosis::new(summary, rule)
+            .with_offender(from)
             .with_cause(last.cite_request())
             .with_evidence(first.cite_result())
             .note(format!(

@@ -39,6 +39,7 @@ pub(super) fn find_hasty_elections(analysis: &Analysis<'_>) -> Option<Diagnosis>
         let rule = "a candidate resets its election timer when it starts an election (Figure 2, \
                     Candidates)";
         let diagnosis = Diagnosis::new(summary, rule)
+            .with_offender(server)
             .with_cause(second.cite_request())
             .with_evidence(first.cite_request())
             .lasting_until(streak.last()?.sent)
@@ -106,6 +107,7 @@ pub(super) fn find_silent_leaders(analysis: &Analysis<'_>) -> Option<Diagnosis> 
     };
     let rule = "an idle leader keeps sending heartbeats, to prevent elections (Figure 2, Leaders)";
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(from)
         .with_cause(own_request.map_or(last.cite_request(), RaftRpc::cite_reply))
         .with_evidence(vote.cite_request())
         .lasting_until(silences.values().last()?.1.sent)

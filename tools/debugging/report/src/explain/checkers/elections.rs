@@ -75,6 +75,7 @@ pub(super) fn find_leader_ignoring_newer_term(analysis: &Analysis<'_>) -> Option
             let rule = "a server that sees a newer term adopts it and becomes a follower (Figure \
                         2, All Servers)";
             let diagnosis = Diagnosis::new(summary, rule)
+                .with_offender(leader)
                 .lasting_until(last_request_in_term(analysis, request))
                 .with_cause(ignored.rpc.cite_result())
                 .with_evidence(request.cite_request())
@@ -136,6 +137,7 @@ pub(super) fn find_candidate_stuck_in_term(analysis: &Analysis<'_>) -> Option<Di
         let rule = "a candidate whose election times out increments its term (Figure 2, \
                     Candidates)";
         let diagnosis = Diagnosis::new(summary, rule)
+            .with_offender(candidate)
             .with_cause(first.cite_request())
             .lasting_until(last_request_in_term(analysis, rpc))
             .with_evidence(rpc.cite_request())
@@ -296,6 +298,7 @@ fn diagnose_blocking_rpc(rpc: &RaftRpc, ended: Duration) -> Diagnosis {
     );
     let rule = "servers send RPCs in parallel, because a reply may never come (section 5.1)";
     Diagnosis::new(summary, rule)
+        .with_offender(from)
         .with_cause(rpc.cite_request())
         .note(format!(
             "it sent nothing else while it waited for the reply, until {}",
@@ -336,6 +339,7 @@ pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option
     let rule = "a candidate becomes leader once a majority, including itself, has voted for it \
                 (section 5.2)";
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(from)
         .with_cause(first.cite_result())
         .with_evidence(last.cite_result())
         .note(format!(
@@ -500,6 +504,7 @@ fn diagnose_denied_votes(denials: &[&RaftRpc], voter_log: LogEnd) -> Option<Diag
     let rule = "a server grants its vote if it has not voted in the term and the candidate's log \
                 is at least as up-to-date (Figure 2, RequestVote)";
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(voter)
         .with_cause(last.cite_reply())
         .with_evidence(first.cite_reply())
         .note(format!(
@@ -586,6 +591,7 @@ pub(super) fn find_missing_timer_reset(analysis: &Analysis<'_>) -> Option<Diagno
     let rule = "a follower starts an election only after a whole timeout without AppendEntries \
                 from the leader (Figure 2, Followers)";
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(server)
         .with_cause(vote.cite_request())
         .with_evidence(append.cite_reply())
         .lasting_until(early_elections.last()?.0.sent)

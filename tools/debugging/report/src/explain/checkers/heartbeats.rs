@@ -103,6 +103,7 @@ impl DisruptiveElection<'_> {
             None => "the call never returned".to_string(),
         };
         Diagnosis::new(summary, rule)
+            .with_offender(from)
             .with_cause(self.call.cite_request())
             .with_evidence(self.vote_request.cite_request())
             .with_context(Some(self.election.source))

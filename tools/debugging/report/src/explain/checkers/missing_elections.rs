@@ -94,7 +94,9 @@ fn diagnose_idle_server(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
             )
         }
     };
-    let mut diagnosis = Diagnosis::new(summary, rule).with_cause(cause);
+    let mut diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(server)
+        .with_cause(cause);
     if let Some(last) = denied.last() {
         diagnosis = diagnosis.with_evidence(last.cite_reply()).note(
             "its log is ahead of the candidates' logs, so it has to become one itself".into(),

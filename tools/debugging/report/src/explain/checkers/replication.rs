@@ -125,6 +125,7 @@ fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Opti
                            {to}."
     );
     let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
+        .with_offender(from)
         .with_cause(later.cite_request().with_index(index))
         .with_evidence(first.cite_result())
         .note(format!(
@@ -178,6 +179,7 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
             let rule = "the consistency check applies to heartbeats too (Figure 2, AppendEntries, \
                         step 2)";
             let diagnosis = Diagnosis::new(summary, rule)
+                .with_offender(to)
                 .with_cause(first.cite_reply())
                 .with_evidence(proof.cite_reply().with_index(prev_index))
                 .note(repetitions)
@@ -199,6 +201,7 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
                                it rejects."
         );
         let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
+            .with_offender(from)
             .with_cause(first.cite_result())
             .with_evidence(last.cite_request())
             .note(repetitions);
@@ -294,6 +297,7 @@ pub(super) fn find_slow_log_backtracking(analysis: &Analysis<'_>) -> Option<Diag
         );
         let rule = "a rejection can tell the leader how far to back up (end of section 5.3)";
         let diagnosis = Diagnosis::new(summary, rule)
+            .with_offender(from)
             .with_cause(single_steps[1].cite_request())
             .with_evidence(last.cite_reply())
             .note(format!(
@@ -426,6 +430,7 @@ impl<'a> LeaderProgress<'a> {
             analysis.servers.count
         );
         let diagnosis = Diagnosis::new(summary, rule)
+            .with_offender(leader)
             .with_cause(first.cite_request())
             .with_context(self.deciding_reply.map(RaftRpc::cite_result))
             .note(replicas)
@@ -455,6 +460,7 @@ fn check_commit_index_was_sent(analysis: &Analysis<'_>, rpc: &RaftRpc) -> Option
         format!("outdated leaderCommit. Leader {leader} did not send its current commit index.");
     let rule = "leaderCommit is the leader's commitIndex (Figure 2, AppendEntries RPC)";
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(leader)
         .with_evidence(Citation::of_command(apply))
         .help("set leaderCommit to commitIndex in every AppendEntries, even a heartbeat");
     Some(diagnosis)
@@ -536,6 +542,7 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
         "no server had applied anything"
     };
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(server)
         .help_if(
             has_any_apply && matches!(cause.entry(), Entry::Rpc(_, RpcStage::ReplySent)),
             "advance commitIndex on every AppendEntries that you accept, even a heartbeat",
@@ -662,6 +669,7 @@ pub(super) fn find_wrong_start_index(analysis: &Analysis<'_>) -> Option<Diagnosi
         let rule = "`start` returns the entry's log index, and the first index is 1 (Figure 2, \
                     State)";
         let diagnosis = Diagnosis::new(summary, rule)
+            .with_offender(start.server)
             .with_cause(Citation::of_command(start))
             .with_evidence(Citation::of_command(apply))
             .help(

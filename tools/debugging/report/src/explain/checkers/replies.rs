@@ -75,6 +75,7 @@ fn check_reply(
         .last();
     let mut restores = logs.snapshots_restored_by(server, handler.arrived, handler.answered);
     let diagnosis = Diagnosis::new(summary, OWN_ENTRY_RULE)
+        .with_offender(server)
         .with_cause(handler.reply)
         .with_context(other.map(Citation::of_conversion))
         .help_if(analysis.is_replaying(&handler), REPLAYED_ENTRY_HELP)

@@ -77,6 +77,7 @@ pub(super) fn diagnose_skipped_write(
             let replay_help =
                 "after a restart, the service must get the snapshot and every later entry again";
             Diagnosis::new(summary, STATE_MACHINE_RULE)
+                .with_offender(server)
                 .note(EITHER_LAYER_NOTE.to_string())
                 .help_if(unrecorded.is_some(), CONSECUTIVE_ENTRIES_HELP)
                 .with_context(unrecorded)
@@ -153,6 +154,7 @@ fn diagnose_unrestored_snapshot(snapshot: &RaftRpc) -> Diagnosis {
         snapshot.to
     );
     Diagnosis::new(summary, RESTORE_RULE)
+        .with_offender(snapshot.to)
         .with_cause(snapshot.cite_reply())
         .note("either Raft did not deliver the snapshot, or the service ignored it".to_string())
         .help(DELIVER_SNAPSHOT_HELP)

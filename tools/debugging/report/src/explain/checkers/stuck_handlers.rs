@@ -32,6 +32,7 @@ pub(super) fn find_unanswered_applied_request(
         format!("stuck handler. Server {server} applied a request, but never answered it.");
     let rule = "a server replies once it has applied the request's entry (section 5.3)";
     let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(server)
         .with_cause(Citation::of_conversion(applied))
         .with_context(Some(attempt.request.cite_arrival()))
         .help(
@@ -90,7 +91,9 @@ pub(super) fn find_stuck_handler(analysis: &ServiceAnalysis<'_, '_>) -> Option<D
     );
     let rule =
         "a handler returns once its entry is applied, or can no longer be applied (section 8)";
-    let diagnosis = Diagnosis::new(summary, rule).with_cause(attempt.request.cite_arrival());
+    let diagnosis = Diagnosis::new(summary, rule)
+        .with_offender(server)
+        .with_cause(attempt.request.cite_arrival());
     if is_refused {
         let help = "if `start` says that the server is not the leader, reject the request at once";
         return Some(diagnosis.help(help).with_layer(Some(Layer::Server)));

@@ -54,6 +54,7 @@ fn diagnose_decreasing_term(
         before.term
     );
     Diagnosis::new(summary, MONOTONIC_TERM_RULE)
+        .with_offender(server)
         .with_cause(Citation::of_state(after))
         .with_evidence(Citation::of_state(before))
         .with_context(request.map(RaftRpc::cite_reply))
@@ -75,6 +76,7 @@ pub(super) fn find_accepted_stale_append(analysis: &Analysis<'_>) -> Option<Diag
         let to = rpc.to;
         let summary = format!("stale term. Server {to} accepted AppendEntries from an older term.");
         let diagnosis = Diagnosis::new(summary, REJECT_STALE_TERM_RULE)
+            .with_offender(to)
             .with_cause(rpc.cite_reply())
             .with_evidence(newer.cite())
             .help(
@@ -108,6 +110,7 @@ pub(super) fn find_start_without_election(analysis: &Analysis<'_>) -> Option<Dia
         );
         let rule = "only the leader adds new entries to the log (section 5.3)";
         let diagnosis = Diagnosis::new(summary, rule)
+            .with_offender(server)
             .with_cause(Citation::of_command(start))
             .note(format!("it sent no RequestVote in term {term}"))
             .help("in `start`, check the role, read the term and add the entry under one lock")
