@@ -5,7 +5,7 @@
 //! ```text
 //! course/judge draw mutants/deposed-leader-reads test_one_partition_no_progress_in_minority_3a \
 //!   docs/failure.png
-//! course/judge draw mutants/conflicting-entries-kept test_figure8_unreliable_2c \
+//! course/judge draw mutants/conflicting-entries-kept test_rejoin_2b \
 //!   docs/reading-failures.png course/tools/page/labels.js
 //! ```
 
