@@ -555,6 +555,26 @@ fn index_that_equals_a_later_term_is_not_taken_for_the_repliers_term() {
 }
 
 #[test]
+fn a_reply_is_no_acceptance_if_the_leader_advances_only_after_another() {
+    #[derive(Serialize, Deserialize)]
+    struct Reply {
+        term: u64,
+        fits: bool,
+    }
+    // A bug makes server 2 reject a request that any log matches, and the leader repeats it.
+    let truth = recording_from_script(
+        "10 0>1 append 1 0/0 [1] yes; 20 0>1 append 1 1/1 [1] yes; 30 0>1 append 1 2/1 yes; \
+         40*30+100 0>2 append 1 0/0 [1] no",
+    );
+    let read = encode_and_decode(&truth, |rpc| {
+        let fits = rpc.is_accepted();
+        encode_with_reply(rpc, &Reply { term: 1, fits })
+    });
+    assert_eq!(read.rpcs[0].is_granted, None);
+    assert_eq!(read.rpcs[3].is_granted, None);
+}
+
+#[test]
 fn variant_name_gives_the_verdict_if_the_leader_never_reacts_to_it() {
     // A leader with a bug repeats one request, so its behavior says nothing about the reply.
     let truth = recording_from_script("5 0>1 vote 1 0/0 yes; 10*30+100 0>1 append 1 3/1 no");

@@ -284,7 +284,10 @@ fn is_proven_to_accept(kind: RpcKind, form: &Form, evidence: &EvidenceByForm<'_>
     let is_clear = kind == RpcKind::Vote
         || counts.acceptance_score()
             > MIN_EVIDENCE_RATIO * runner_up.unwrap_or(0).max(MIN_RUNNER_UP_EVIDENCE);
-    counts.must_accept_count > 0 && counts.named_flag != Some(false) && is_distinct && is_clear
+    // A buggy follower may reject what it had to accept, so the leader's behavior must agree.
+    let is_contradicted = counts.named_flag == Some(false)
+        || others().any(|(_, other)| other.leader_advanced_count > counts.leader_advanced_count);
+    counts.must_accept_count > 0 && !is_contradicted && is_distinct && is_clear
 }
 
 /// Adds the evidence from replies to RequestVote. A reply must have granted the vote if a leader
