@@ -22,7 +22,7 @@ use workload::{APPEND_ONLY_KEY, RecordedClient, SHARED_KEYS, Workload, client_na
 
 /// The name of the client that performs the final checks. It sorts after the names of the other
 /// clients, so it gets the last lane in the failure report's timeline.
-const FINAL_CLIENT_NAME: &str = "client after the faults";
+const FINAL_CLIENT_NAME: &str = "the final client";
 
 fn main() -> ExitCode {
     static HUNT_TARGET: HuntTarget = HuntTarget {

@@ -23,7 +23,7 @@ impl SeenSnapshot {
             "taken after entry"
         };
         format!(
-            " (the newest snapshot seen on it, {relation} {})",
+            " (its newest snapshot that the lab recognized, {relation} {})",
             self.index
         )
     }

@@ -369,7 +369,8 @@ impl RestartedCluster<'_> {
                 "start lastApplied at 0, and do not persist it or take it from a persisted \
                  commitIndex",
             )
-            .help("check that Raft persists and restores its whole log"),
+            .help("check that Raft persists and restores its whole log")
+            .help(OUTDATED_LEADER_HELP),
             ReplayOutcome::SkippedSnapshot => finding(
                 format!(
                     "snapshot not restored. After a restart, server {server} never decoded its \
@@ -382,8 +383,8 @@ impl RestartedCluster<'_> {
             .help("do not persist lastApplied, or take it from a persisted commitIndex"),
             ReplayOutcome::SkippedEntriesAfterSnapshot => finding(
                 format!(
-                    "snapshot gap. After a restart, server {server} skipped the entries after its \
-                     snapshot."
+                    "snapshot gap or lost entry. Restarted server {server} missed the command \
+                     after its snapshot."
                 ),
                 REPLAY_RULE,
             )
@@ -393,7 +394,8 @@ impl RestartedCluster<'_> {
                  commitIndex",
             )
             .help(CONSISTENT_SNAPSHOT_HELP)
-            .help("persist the snapshot and the trimmed log in one call"),
+            .help("persist the snapshot and the trimmed log in one call")
+            .help(OUTDATED_LEADER_HELP),
             ReplayOutcome::BeganCorrectly | ReplayOutcome::Unknown => finding(
                 "lost write. An acknowledged Append is missing after a restart.".to_string(),
                 "an acknowledged write survives any crash (sections 7 and 8)",
@@ -515,6 +517,9 @@ const EITHER_LAYER_NOTE: &str = "either Raft or the key/value service may be at 
 
 const REPLAY_RULE: &str = "a restarted server restores its snapshot and applies every later \
                            entry again (Figure 2, State)";
+
+const OUTDATED_LEADER_HELP: &str = "if its log lacked that command, it should not have been \
+                                    elected, so check the last index and term that it restores";
 
 const EXACTLY_ONCE_RULE: &str = "each request takes effect once, even if it is retried (section 8)";
 

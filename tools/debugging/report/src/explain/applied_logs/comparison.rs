@@ -48,6 +48,9 @@ pub(crate) struct Divergence<'a> {
     pub(crate) index: u64,
     pub(crate) first: &'a ServiceEvent,
     pub(crate) second: &'a ServiceEvent,
+    /// Whether both are known to have come from Raft's apply channel. A service that has just
+    /// restarted may instead have read them from the persisted log.
+    pub(crate) are_from_apply_channel: bool,
 }
 
 /// One application of a command by a running server.
@@ -301,7 +304,8 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
         self.steps
             .iter()
             .zip(&self.indexes)
-            .find_map(|(step, indexes)| {
+            .enumerate()
+            .find_map(|(second, (step, indexes))| {
                 let &[index] = indexes.as_slice() else {
                     return None;
                 };
@@ -316,12 +320,13 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
                 if !is_certain {
                     return None;
                 }
-                let second = step.command;
                 let first = *first_by_index.entry(index).or_insert(second);
-                (first.digest != second.digest).then_some(Divergence {
+                (self.digest(first) != self.digest(second)).then(|| Divergence {
                     index,
-                    first,
-                    second,
+                    first: self.steps[first].command,
+                    second: step.command,
+                    are_from_apply_channel: self.is_on_live_thread(first)
+                        && self.is_on_live_thread(second),
                 })
             })
     }

@@ -27,6 +27,7 @@ pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<
         index,
         first,
         second,
+        are_from_apply_channel,
     } = analysis.applied_logs().first_divergence?;
     // A server that skipped a snapshot may have applied a later copy of its command.
     let may_be_later_copy = |command: &ServiceEvent| {
@@ -40,12 +41,16 @@ pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<
         return None;
     }
     let summary =
-        format!("diverging logs. Raft delivered two different commands as entry {index}.");
+        format!("diverging logs. The servers applied two different commands as entry {index}.");
     let rule = "no two servers apply different entries at one index (State Machine Safety, Figure \
                 3)";
     let diagnosis = Diagnosis::new(summary, rule)
         .with_cause(Citation::of_conversion(second).with_index(index))
         .with_evidence(Citation::of_conversion(first).with_index(index))
+        .help_if(
+            !are_from_apply_channel,
+            "a restarted service may apply only the commands that it receives on the apply channel",
+        )
         .help_if(
             sim::SUPPORTED,
             "run `make hunt LAB=2`, which tests Raft alone and can say more about the cause",
@@ -54,7 +59,7 @@ pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<
             analysis.servers.has_snapshots,
             "check how Raft converts log indexes to positions after it has trimmed the log",
         )
-        .with_layer(Some(Layer::Raft));
+        .with_layer(are_from_apply_channel.then_some(Layer::Raft));
     Some(diagnosis)
 }
 
