@@ -508,9 +508,11 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
         .min()?;
     let cause = find_proof_of_known_commit(analysis, server, incarnation, index)?;
 
+    // The entry's turn comes only after the server has worked through the earlier ones.
+    let due_since = applies().map(|apply| apply.at).fold(cause.time(), Ord::max);
     // A paused server cannot apply anything, so it must have sent a message much later.
     let is_active_later = analysis.rpcs.iter().any(|rpc| {
-        let deadline = cause.time() + MAX_REACTION_TIME;
+        let deadline = due_since + MAX_REACTION_TIME;
         if rpc.from == server {
             rpc.sent >= deadline
         } else {
