@@ -510,6 +510,35 @@ fn candidate_with_any_name_is_found_although_only_one_server_campaigned() {
 }
 
 #[test]
+fn candidates_number_is_not_taken_for_its_last_term() {
+    #[derive(Serialize, Deserialize)]
+    struct Args {
+        era: u64,
+        who: usize,
+        tail: u64,
+        tail_era: u64,
+    }
+    let truth = recording_from_script(
+        "1 0>1 vote 1 0/0 yes; 4 state 0 1 leader; 5 start 0 1 x 1; 6 0>1 append 1 0/0 [1] yes; \
+         20 1>0 vote 5 1/1 yes; 24 state 1 5 leader; 25 start 1 2 y 5; 26 1>0 append 5 1/1 [5] yes",
+    );
+    let read = encode_and_decode(&truth, |rpc| {
+        if rpc.kind != RpcKind::Vote {
+            return FORMATS[0].1(rpc);
+        }
+        // The bug is that a candidate sends its current term as its last term.
+        let args = Args {
+            era: rpc.term.unwrap(),
+            who: rpc.from,
+            tail: rpc.index.unwrap(),
+            tail_era: rpc.term.unwrap(),
+        };
+        encode("Raft.RequestVote", &args, &true)
+    });
+    assert_eq!(read.rpcs[2].index_term.rank(), None);
+}
+
+#[test]
 fn repliers_number_is_not_taken_for_its_term() {
     // Server 2 answers one snapshot in term 1 and one in term 2.
     let truth = recording_from_script(
