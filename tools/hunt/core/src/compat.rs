@@ -177,9 +177,11 @@ impl TrialRun {
 }
 
 // These hold a failure as text. The lab itself passes a `harness::Failure`.
+// Only their export is hidden, because rustdoc lists no auto traits for a hidden type, and the
+// comparison with the newest release needs those.
 
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[allow(missing_docs, reason = "hidden in lib.rs")]
 pub struct TrialOutcome {
     pub failure: Option<String>,
     pub judge: Option<String>,
@@ -187,16 +189,16 @@ pub struct TrialOutcome {
     pub acts: Steps,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "hidden in lib.rs")]
 pub struct Failure {
     pub first: Trial,
     pub smallest: Trial,
     pub message: String,
 }
 
-#[doc(hidden)]
 #[derive(Clone, Debug)]
+#[allow(missing_docs, reason = "hidden in lib.rs")]
 pub struct SearchResult {
     pub runs: u64,
     pub took: Duration,
@@ -205,6 +207,7 @@ pub struct SearchResult {
 }
 
 impl TrialOutcome {
+    #[doc(hidden)]
     pub fn from_test_result(
         result: Result<TestPass, TestFailure>,
         output: &[u8],

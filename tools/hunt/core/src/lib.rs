@@ -59,6 +59,7 @@ pub use audit::{AcknowledgedAppend, ServiceAudit};
 pub use checked_cluster::CheckedCluster;
 pub use cli::main;
 pub use cluster::{Incarnation, NodeDriver};
+#[doc(hidden)]
 pub use compat::*;
 pub use fault::Fault;
 pub use runner::HuntTarget;

@@ -199,6 +199,7 @@ impl Ledger {
     }
 
     /// Whether some server has not reached `index` yet, but is still applying commands.
+    #[allow(dead_code, reason = "`make play` does not check liveness")]
     pub fn is_catching_up_to(&self, index: usize) -> bool {
         let state = self.0.lock();
         state.last_apply_times.iter().any(|(server, time)| {
