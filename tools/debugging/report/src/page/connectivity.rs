@@ -44,6 +44,12 @@ impl Connectivity {
 pub(super) fn connectivity_changes(cluster: &ClusterEvents) -> Vec<(Duration, Connectivity)> {
     let blocked_links: Vec<(Duration, LinkSet)> = cluster.blocked_links.iter().copied().collect();
     let mut times: Vec<Duration> = cluster.groups.iter().map(|change| change.at).collect();
+    // A server that restarts with no other server in reach changes no link.
+    if let Some(&links_known_since) = times.first() {
+        let starts = cluster.lives.iter().filter(|event| event.is_up);
+        let start_times = starts.map(|event| event.at);
+        times.extend(start_times.filter(|at| *at > links_known_since));
+    }
     times.extend(blocked_links.iter().map(|(at, _)| *at));
     times.sort();
 
@@ -60,4 +66,27 @@ pub(super) fn connectivity_changes(cluster: &ClusterEvents) -> Vec<(Duration, Co
         }
     }
     changes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn server_that_restarts_without_a_link_is_cut_off() {
+        let at = Duration::from_secs;
+        let mut cluster = ClusterEvents::default();
+        cluster.count = 3;
+        for server in 0..3 {
+            cluster.record_lifecycle(at(0), server, true);
+        }
+        cluster.record_lifecycle(at(1), 0, false);
+        cluster.record_link(at(2), 1, 2, true);
+        cluster.record_lifecycle(at(3), 0, true);
+
+        let changes = connectivity_changes(&cluster);
+        let labels = Vec::from_iter(changes.iter().map(|(at, state)| (*at, state.describe())));
+        let expected = [(at(2), "all connected".into()), (at(3), "1 2 | 0".into())];
+        assert_eq!(labels, expected);
+    }
 }
