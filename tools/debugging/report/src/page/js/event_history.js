@@ -142,9 +142,11 @@ function revealAdjacentEvent(direction) {
 // Returns the item of the event that the diagnosis points to, or else of a snapshot that was not
 // delivered. Returns undefined if there is neither.
 function failureCauseItem() {
-  if (typeof data.cause === "number") return itemForEvent(data.cause);
+  const cause = typeof data.cause === "number" ? itemForEvent(data.cause) : undefined;
+  if (cause && cause !== failureItem) return cause;
+  // A snapshot that was not delivered says more than the entry that was applied after it.
   const rpc = data.undeliveredSnapshot;
-  return typeof rpc === "number" ? messageItem(requestKey(rpc)) : undefined;
+  return typeof rpc === "number" ? messageItem(requestKey(rpc)) : cause;
 }
 
 // Moves to the cause of the failure or, if that is unknown, to where the test noticed the failure.
