@@ -211,8 +211,9 @@ impl<'a> LogReplay<'a> {
                 log.advance_snapshot(taken.index as u64);
                 return;
             }
+            let mut is_missing = commands.matcher(save);
             let is_exact = log.on_snapshot_saved(&replay.logs, |index, entry| {
-                commands.is_missing_from(save, index, replay.entry_table.entry_term(entry)?)
+                is_missing(index, replay.entry_table.entry_term(entry)?)
             });
             replay.has_unclear_snapshots |= !is_exact;
         });
@@ -332,26 +333,36 @@ mod tests {
         assert_eq!(last.new_entries.len(), 1);
     }
 
+    /// Replays a leader that has committed two of three commands, and then saves a snapshot.
+    /// Returns the snapshot's index, and whether that index is unclear.
+    fn infer_snapshot(commands: [&str; 3], raft_state: Option<&str>) -> (u64, bool) {
+        let keys = (1..).map(|index| (index, 1));
+        let commands = EncodedCommands(keys.zip(commands.map(Vec::from)).collect());
+        let mut recording = recording_from_script("10 0>1 append 1 0/0 [1,1,1] c2 yes ~9");
+        let at = Duration::from_millis(15);
+        recording
+            .servers
+            .record_snapshot(at, 0, raft_state.map(Vec::from));
+        let analysis = Analysis::new(&recording);
+        let logs = replay_logs(&analysis, &commands);
+        let last = logs
+            .changes
+            .iter()
+            .rfind(|change| change.server == 0)
+            .unwrap();
+        (last.summary.snapshot_index, logs.has_unclear_snapshots)
+    }
+
+    #[test]
+    fn snapshot_can_end_between_a_command_and_its_retry() {
+        let commands = ["one", "two", "two"];
+        assert_eq!(infer_snapshot(commands, Some("two, two")), (1, false));
+        assert_eq!(infer_snapshot(commands, Some("two")), (2, false));
+    }
+
     #[test]
     fn snapshot_that_is_never_sent_covers_the_committed_entries_that_were_discarded() {
-        let commands = [(1, "one"), (2, "two"), (3, "three")];
-        let commands = commands.map(|(index, command)| ((index, 1), command.into()));
-        let commands = EncodedCommands(commands.into());
-        let replay_with_save = |raft_state: Option<&str>| {
-            let mut recording = recording_from_script("10 0>1 append 1 0/0 [1,1,1] c2 yes ~9");
-            let at = Duration::from_millis(15);
-            recording
-                .servers
-                .record_snapshot(at, 0, raft_state.map(Vec::from));
-            let analysis = Analysis::new(&recording);
-            let logs = replay_logs(&analysis, &commands);
-            let last = logs
-                .changes
-                .iter()
-                .rfind(|change| change.server == 0)
-                .unwrap();
-            (last.summary.snapshot_index, logs.has_unclear_snapshots)
-        };
+        let replay_with_save = |raft_state| infer_snapshot(["one", "two", "three"], raft_state);
         assert_eq!(replay_with_save(Some("two, three")), (1, false));
         assert_eq!(replay_with_save(Some("three")), (2, false));
         // Entry 3 is not committed, so no snapshot can be the reason why it is missing.

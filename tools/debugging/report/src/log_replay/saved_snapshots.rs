@@ -42,20 +42,23 @@ impl EncodedCommands {
         EncodedCommands(commands)
     }
 
-    /// Returns whether a save lacks the entry with this index and term, or `None` if the entry's
-    /// command is unknown.
-    pub(super) fn is_missing_from(
-        &self,
-        save: &SnapshotSave,
-        index: u64,
-        term: u64,
-    ) -> Option<bool> {
-        let command = self
-            .0
-            .get(&(index, term))
-            .filter(|bytes| !bytes.is_empty())?;
-        let mut windows = save.raft_state.as_ref()?.windows(command.len());
-        Some(!windows.any(|window| window == command))
+    /// Returns a function that takes an entry's index and term, and says whether `save` lacks that
+    /// entry. Its result is `None` if the entry's command is unknown.
+    ///
+    /// A retried command is in the log several times, so each call uses up one copy of its bytes.
+    pub(super) fn matcher(&self, save: &SnapshotSave) -> impl FnMut(u64, u64) -> Option<bool> {
+        let mut used_copies: HashMap<&[u8], usize> = HashMap::new();
+        move |index, term| {
+            let command = self
+                .0
+                .get(&(index, term))
+                .filter(|bytes| !bytes.is_empty())?;
+            let windows = save.raft_state.as_ref()?.windows(command.len());
+            let used = used_copies.entry(command).or_default();
+            let next_copy = windows.filter(|window| window == command).nth(*used);
+            *used += 1;
+            Some(next_copy.is_none())
+        }
     }
 }
 

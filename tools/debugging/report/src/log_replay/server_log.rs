@@ -191,23 +191,24 @@ impl ServerLog {
     }
 
     /// Records that the server persisted a snapshot of its own. `is_discarded` returns whether the
-    /// persisted state lacks an entry, if that is known. Returns whether the snapshot's last index
-    /// is now known exactly.
+    /// persisted state lacks an entry, if that is known. It is called once for each entry, newest
+    /// first. Returns whether the snapshot's last index is now known exactly.
     pub(super) fn on_snapshot_saved(
         &mut self,
         other_logs: &[ServerLog],
-        is_discarded: impl Fn(u64, EntryId) -> Option<bool>,
+        mut is_discarded: impl FnMut(u64, EntryId) -> Option<bool>,
     ) -> bool {
         let mut is_exact = self.unknown_through <= self.last_index();
         for index in (self.snapshot_index + 1..=self.last_index()).rev() {
             let entry = self.entry_at(index);
+            let is_entry_discarded = is_discarded(index, entry);
             // The server can know of a commit before its reply shows that.
             let has_committed =
                 |log: &ServerLog| index <= log.commit_index && log.entry_at(index) == entry;
             if !has_committed(self) && !other_logs.iter().any(has_committed) {
                 continue;
             }
-            match is_discarded(index, entry) {
+            match is_entry_discarded {
                 Some(true) => {
                     self.advance_snapshot(index);
                     break;
