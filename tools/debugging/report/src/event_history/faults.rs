@@ -143,7 +143,11 @@ fn group_lifecycle_events(
             LifecycleChange::Start
         };
         match groups.last_mut() {
-            Some(last) if last.change == change && is_simultaneous(last) => {
+            Some(last)
+                if last.change == change
+                    && is_simultaneous(last)
+                    && !last.servers.contains(&server) =>
+            {
                 last.servers.push(server)
             }
             _ => groups.push(LifecycleGroup {
@@ -203,6 +207,20 @@ fn describe_crash_point(steps: &Steps, server: usize, time: Duration) -> Option<
 mod tests {
     use super::*;
     use crate::analysis::test_fixtures::MILLISECOND;
+
+    #[test]
+    fn two_quick_restarts_of_one_server_are_two_events() {
+        let mut servers = ClusterEvents::default();
+        servers.record_lifecycle(Duration::ZERO, 0, true);
+        for is_up in [false, true, false, true] {
+            servers.record_lifecycle(10 * MILLISECOND, 0, is_up);
+        }
+
+        let groups = group_lifecycle_events(&servers, &|_| true);
+        let describe = |group: &LifecycleGroup| group.describe(&Steps::NONE);
+        let descriptions: Vec<String> = groups.iter().map(describe).collect();
+        assert_eq!(descriptions, ["server 0 crashed and restarted"; 2]);
+    }
 
     #[test]
     fn fault_events_last_until_the_fault_ends() {
