@@ -251,7 +251,7 @@ impl ThreadTable {
 
     /// Returns the threads that hold at least one lock. The list is short, even if the simulation
     /// has thousands of threads.
-    fn threads_holding_locks(&self) -> Vec<&'static Thread> {
+    pub(crate) fn threads_holding_locks(&self) -> Vec<&'static Thread> {
         self.iter()
             .filter(|entry| entry.is_alive())
             .map(|entry| entry.thread)

@@ -4,6 +4,7 @@
 use cluster::{Cluster, Incarnation, NodeDriver};
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 use labrpc::{ClientEnd, Latency, Server};
+use parking_lot::Mutex;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,6 +19,7 @@ fn main() -> ExitCode {
         a_slow_kill_is_left_behind
         the_test_never_drops_a_server
         only_leaked_threads_are_suspended
+        a_leaked_thread_is_not_suspended_while_it_holds_a_lock
     };
     harness::run_with_simulated(&[], TESTS)
 }
@@ -75,6 +77,27 @@ fn only_leaked_threads_are_suspended() {
     let incarnations: Vec<bool> = receivers.try_iter().map(is_ticking).collect();
     assert_eq!(incarnations, [false, true]);
     is_over.store(true, Ordering::SeqCst);
+}
+
+fn a_leaked_thread_is_not_suspended_while_it_holds_a_lock() {
+    let lock = Arc::new(Mutex::new(()));
+    let (cluster, _events) = start_cluster(TICK, {
+        let lock = lock.clone();
+        move || {
+            let lock = lock.clone();
+            std::thread::spawn(move || {
+                let _guard = lock.lock();
+                for _ in 0..300 {
+                    sleep(TICK);
+                }
+            });
+        }
+    });
+    cluster.crash(0);
+    sleep(200 * TICK);
+    assert!(lock.is_locked());
+    sleep(200 * TICK);
+    assert!(!lock.is_locked());
 }
 
 /// Ticks once, and starts another task for the next tick. Every task has the same name.

@@ -75,6 +75,18 @@ pub fn lock_cycle() -> Vec<usize> {
     with_simulation(|sim| sim.threads.first_lock_cycle.clone())
 }
 
+/// Returns the IDs of the threads that hold a parking_lot lock. The list is empty outside a
+/// simulation.
+pub fn threads_holding_locks() -> Vec<usize> {
+    if !is_simulated() {
+        return Vec::new();
+    }
+    with_simulation(|sim| {
+        let holders = sim.threads.threads_holding_locks();
+        holders.iter().map(|holder| holder.id).collect()
+    })
+}
+
 /// If thread `id` is waiting for a lock, returns the ID of the thread that holds that lock.
 pub(crate) fn lock_holder(id: usize) -> Option<usize> {
     with_simulation(|sim| sim.threads.lock_holder(id))

@@ -67,16 +67,20 @@ impl ServerThreads {
 /// Suspends each thread of a killed server that began a timed wait after the grace period.
 ///
 /// Other waits are left alone, because they may be for a lock that running servers need too.
+/// A thread that holds a lock keeps running, because the network's timer thread may need that lock
+/// to run the closure of a `go_to`.
 pub(super) fn suspend_leaked_threads() {
     let leaked = with_registry(|registry| {
         if registry.crash_times.is_empty() {
             return Vec::new();
         }
         let now = record::elapsed();
-        let leaked = sim::find_timed_waiters(|tag, waited| {
+        let mut leaked = sim::find_timed_waiters(|tag, waited| {
             let crash_time = registry.crash_times.get(&tag);
             crash_time.is_some_and(|time| *time + LEAK_GRACE_PERIOD + waited < now)
         });
+        let lock_holders = sim::threads_holding_locks();
+        leaked.retain(|id| !lock_holders.contains(id));
         registry.suspended.extend(&leaked);
         leaked
     });
