@@ -41,13 +41,13 @@ pub use test_result::{FinishedTest, TestFailure, TestPass};
 
 use crate::environment::read_settings;
 use crate::failure_memory::FailureMemory;
-use crate::terminal::{format_for_terminal, write_stdout};
+use crate::terminal::{divert_test_output, write_stdout, write_test_output};
 use crate::test::Test;
 use anyhow::Result;
 use arguments::Arguments;
 use cargo_command::CargoCommand;
 use lab::{Lab, LabPart};
-use libtest::TestCase;
+use libtest::{FinishedCase, OutputFormat, TestCase};
 use outcome_log::OutcomeLog;
 use parking_lot::Mutex;
 use real_time_runner::{RealTimeRunner, RealTimeTests};
@@ -80,6 +80,9 @@ pub(crate) fn run(
         write_stdout(arguments::HELP_TEXT.as_bytes());
         return Ok(ExitCode::SUCCESS);
     }
+    if arguments.libtest.format == OutputFormat::Json {
+        divert_test_output();
+    }
     let (environment, mut simulation) = read_settings()?;
     let names: Vec<&str> = tests
         .iter()
@@ -110,7 +113,7 @@ pub(crate) fn run(
     }
 
     let max_simulations = job_limit::max_simulations(&environment);
-    // With a single worker, `libtest` prints each test's name before the test runs, on the line
+    // With a single worker, `libtest` may print each test's name before the test runs, on the line
     // where the progress of simulations is shown.
     let workers = if is_simulated {
         max_simulations.max(2)
@@ -221,7 +224,7 @@ pub fn passed_replay_note(seed: u64, outcomes: &[TestOutcome]) -> String {
 fn print_replay_instructions(outcomes: &[TestOutcome]) {
     for outcome in outcomes {
         if let Some(failure) = &outcome.failure {
-            print!("{}", failure.replay_instructions);
+            write_test_output(failure.replay_instructions.as_bytes());
         }
     }
 }
@@ -292,19 +295,17 @@ fn real_time_case(
     outcomes: Arc<Mutex<Vec<TestOutcome>>>,
 ) -> TestCase {
     TestCase::new(name, move || {
-        // `libtest` has just printed "test test_basic_3a ... ", but the title needs its own line.
-        println!();
-        let outcome = runner.finish_next_test().outcome;
+        // This sets the test apart from the last one, or ends the line that names it.
+        write_test_output(b"\n");
+        let finished = runner.finish_next_test();
+        let outcome = finished.outcome;
         assert_eq!(
             outcome.test, name,
             "the cases must run in the runner's order"
         );
-        let result = match &outcome.failure {
-            Some(failure) => Err(format_for_terminal(&failure.message, std::io::stdout())),
-            None => Ok(()),
-        };
+        let case = FinishedCase::new(&outcome, finished.duration);
         outcomes.lock().push(outcome);
-        result
+        case
     })
 }
 

@@ -205,6 +205,33 @@ fn help_and_list_exit_quietly_on_a_closed_pipe() {
 }
 
 #[test]
+fn standard_output_has_only_json_in_that_format() {
+    let args = [
+        "--exact",
+        "passes",
+        "panics",
+        "--format=json",
+        "--report-time",
+    ];
+    for is_simulated in [false, harness::CAN_SIMULATE] {
+        let mut command = sample_command(&args);
+        command.env("LAB_SIM", u8::from(is_simulated).to_string());
+        let output = command.output().unwrap();
+        let mut results = Vec::new();
+        for line in String::from_utf8(output.stdout).unwrap().lines() {
+            let event: serde_json::Value = serde_json::from_str(line).expect(line);
+            if event["type"] == "test" && event["exec_time"].is_number() {
+                results.push(format!("{} {}", event["name"], event["event"]));
+            }
+        }
+        results.sort();
+        assert_eq!(results, [r#""panics" "failed""#, r#""passes" "ok""#]);
+        let test_output = String::from_utf8(output.stderr).unwrap();
+        assert!(test_output.contains("  ... Passed -- "), "{test_output}");
+    }
+}
+
+#[test]
 fn very_long_output_line_is_forwarded() {
     run_sample("prints_one_long_line", &[]).assert_passed_with(&[&"x".repeat(100_000)]);
 }

@@ -17,6 +17,9 @@ pub(super) const AFTER_FAILURE_OPTION: &str = "--after-failure";
 /// object that has the first seed of each.
 pub(super) const FIRST_SEEDS_OPTION: &str = "--first-seeds";
 
+/// An option that libtest accepts only on nightly Rust.
+const REPORT_TIME_OPTION: &str = "--report-time";
+
 /// The text that `--help` prints.
 pub(super) const HELP_TEXT: &str = "\
 Usage: cargo test -p PACKAGE [FILTER]... [-- OPTION...]
@@ -34,9 +37,11 @@ Options:
       --ignored          Run only the ignored tests (those that need an unavailable simulator)
       --include-ignored  Also run the ignored tests
   -q, --quiet            Print each result as one character (same as --format terse)
-      --format FORMAT    pretty, terse or json
+      --format FORMAT    pretty, terse or json (which sends the tests' output to stderr)
+      --report-time      Add each test's duration to its result
+      --nocapture        Print each test's name before its output, and its result after it
       --color WHEN       auto, always or never
-      --nocapture, --no-capture, --show-output, --test, -Z OPTION
+      --show-output, --test, -Z OPTION
                          Ignored; accepted because cargo and editors pass them
       --test-threads N   Ignored; LAB_JOBS sets how many tests run at once
   -run FILTER            Same as FILTER, as in go test
@@ -101,7 +106,6 @@ const UNSUPPORTED_OPTIONS: [UnsupportedOptions; 10] = [
     },
     UnsupportedOptions {
         names: &[
-            "--report-time",
             "--ensure-time",
             "--force-run-in-process",
             "--exclude-should-panic",
@@ -122,7 +126,7 @@ pub(super) struct Arguments {
     /// The value of [`FIRST_SEEDS_OPTION`].
     pub(super) first_seeds: BTreeMap<String, u64>,
     pub(super) libtest: LibtestOptions,
-    /// The arguments without the options of `go test`, which libtest would reject.
+    /// The arguments without the options that libtest would reject.
     pub(super) for_libtest: Vec<String>,
 }
 
@@ -134,7 +138,7 @@ impl Arguments {
     pub(super) fn parse(args: impl IntoIterator<Item = String>) -> Result<Arguments> {
         let args = Vec::from_iter(args);
         let mut arguments = Arguments {
-            for_libtest: without_go_options(&args),
+            for_libtest: without_foreign_options(&args),
             ..Arguments::default()
         };
         let mut args = args.into_iter();
@@ -193,6 +197,7 @@ impl Arguments {
             OUTCOMES_OPTION => {
                 self.outcomes_file = Some(take_value()?.into());
                 self.libtest.omits_failure_list = true;
+                self.libtest.aligns_results = true;
             }
             FIRST_SEEDS_OPTION => self.first_seeds = serde_json::from_str(&take_value()?)?,
             "-Z" => drop(take_value()?),
@@ -214,7 +219,12 @@ impl Arguments {
             "-q" | "--quiet" => self.libtest.format = OutputFormat::Terse,
             AFTER_FAILURE_OPTION => self.is_after_failure = true,
             "-h" | "--help" => self.help = true,
-            "--nocapture" | "--no-capture" | "--show-output" | "--test" => {}
+            REPORT_TIME_OPTION => self.libtest.reports_time = true,
+            "--nocapture" | "--no-capture" => {
+                self.libtest.prints_name_first = true;
+                self.libtest.aligns_results = true;
+            }
+            "--show-output" | "--test" => {}
             _ if GO_IGNORED_FLAGS.contains(&flag) || flag.starts_with("-Z") => {}
             _ => match UNSUPPORTED_OPTIONS
                 .iter()
@@ -253,13 +263,15 @@ impl Arguments {
     }
 }
 
-/// Removes the options of `go test` from `args`. The value of `-run` remains, as a filter.
-fn without_go_options(args: &[String]) -> Vec<String> {
+/// Removes the options of `go test` and [`REPORT_TIME_OPTION`] from `args`. The value of `-run`
+/// remains, as a filter.
+fn without_foreign_options(args: &[String]) -> Vec<String> {
     let mut remaining = Vec::new();
     for arg in args.iter().map(String::as_str) {
         match arg.split_once('=') {
             Some((option, filter)) if GO_FILTER_OPTIONS.contains(&option) => remaining.push(filter),
             _ if GO_FILTER_OPTIONS.contains(&arg) || GO_IGNORED_FLAGS.contains(&arg) => {}
+            _ if arg == REPORT_TIME_OPTION => {}
             _ => remaining.push(arg),
         }
     }

@@ -2,8 +2,9 @@
 //!
 //! Editors and cargo-nextest parse that format.
 
+use super::outcome::TestOutcome;
 use crate::environment::non_empty_var;
-use crate::terminal::write_stdout;
+use crate::terminal::{format_for_terminal, write_stdout};
 use std::io::IsTerminal;
 use std::process::ExitCode;
 use std::sync::mpsc::channel;
@@ -17,20 +18,37 @@ const ANSI_GREEN: u8 = 32;
 const ANSI_YELLOW: u8 = 33;
 
 /// The text that is shown for a failed test in the final list of failures.
-pub(super) type FailureMessage = String;
+type FailureMessage = String;
+
+/// What running a [`TestCase`] showed.
+pub(super) struct FinishedCase {
+    /// `None` if the test passed.
+    pub(super) failure: Option<FailureMessage>,
+    pub(super) duration: Duration,
+}
+
+impl FinishedCase {
+    pub(super) fn new(outcome: &TestOutcome, duration: Duration) -> FinishedCase {
+        let failure = outcome.failure.as_ref();
+        FinishedCase {
+            failure: failure.map(|one| format_for_terminal(&one.message, std::io::stdout())),
+            duration,
+        }
+    }
+}
 
 /// A named test that is ready to run.
 pub(super) struct TestCase {
     pub(super) name: &'static str,
     /// Whether the test runs only with `--ignored` or `--include-ignored`.
     pub(super) is_ignored: bool,
-    run: Box<dyn FnOnce() -> Result<(), FailureMessage> + Send>,
+    run: Box<dyn FnOnce() -> FinishedCase + Send>,
 }
 
 impl TestCase {
     pub(super) fn new(
         name: &'static str,
-        run: impl FnOnce() -> Result<(), FailureMessage> + Send + 'static,
+        run: impl FnOnce() -> FinishedCase + Send + 'static,
     ) -> TestCase {
         TestCase {
             name,
@@ -43,9 +61,10 @@ impl TestCase {
         if self.is_ignored && !runs_ignored {
             return TestCaseResult::Ignored;
         }
-        match (self.run)() {
-            Ok(()) => TestCaseResult::Passed,
-            Err(message) => TestCaseResult::Failed(message),
+        let FinishedCase { failure, duration } = (self.run)();
+        match failure {
+            None => TestCaseResult::Passed(duration),
+            Some(message) => TestCaseResult::Failed(duration, message),
         }
     }
 }
@@ -73,6 +92,12 @@ pub(super) struct LibtestOptions {
     pub(super) format: OutputFormat,
     /// Whether to use color, or `None` to use it only in a terminal.
     pub(super) color: Option<bool>,
+    /// Whether a test's name precedes its output. Otherwise the name and the result share a line,
+    /// which is what scripts look for.
+    pub(super) prints_name_first: bool,
+    /// Whether the names are padded to one width, which libtest does not do.
+    pub(super) aligns_results: bool,
+    pub(super) reports_time: bool,
     /// Whether to leave out the list of failures at the end of the run.
     pub(super) omits_failure_list: bool,
 }
@@ -90,9 +115,9 @@ impl LibtestOptions {
 }
 
 enum TestCaseResult {
-    Passed,
+    Passed(Duration),
     Ignored,
-    Failed(FailureMessage),
+    Failed(Duration, FailureMessage),
 }
 
 /// The test counts and failures that are printed at the end of a run.
@@ -108,9 +133,9 @@ struct RunSummary {
 impl RunSummary {
     fn add(&mut self, name: &'static str, result: TestCaseResult) {
         match result {
-            TestCaseResult::Passed => self.passed += 1,
+            TestCaseResult::Passed(_) => self.passed += 1,
             TestCaseResult::Ignored => self.ignored += 1,
-            TestCaseResult::Failed(message) => self.failures.push((name, message)),
+            TestCaseResult::Failed(_, message) => self.failures.push((name, message)),
         }
     }
 }
@@ -137,16 +162,18 @@ pub(super) fn run(
     cases.retain(|case| selected.contains(&case.name) && (case.is_ignored || !options.ignored));
     if options.list {
         for case in &cases {
-            print_text(&format!("{}: test\n", case.name));
+            print_listed_test(case, options.format);
         }
         return false;
     }
 
     let color_by_default = std::io::stdout().is_terminal() && non_empty_var("NO_COLOR").is_none();
+    let longest_name = cases.iter().map(|case| case.name.len()).max();
     let printer = ResultPrinter {
         format: options.format,
+        reports_time: options.reports_time,
         uses_color: options.color.unwrap_or(color_by_default),
-        name_width: cases.iter().map(|case| case.name.len()).max().unwrap_or(0),
+        name_width: longest_name.filter(|_| options.aligns_results).unwrap_or(0),
     };
     let mut summary = RunSummary {
         filtered_out: total - cases.len(),
@@ -156,10 +183,16 @@ pub(super) fn run(
 
     printer.print_header(cases.len());
     if workers == 1 {
+        let is_name_first = options.prints_name_first || options.format == OutputFormat::Json;
         for case in cases {
             let name = case.name;
-            printer.print_test_name(name);
+            if is_name_first {
+                printer.print_test_name(name);
+            }
             let result = case.execute(runs_ignored);
+            if !is_name_first {
+                printer.print_test_name(name);
+            }
             printer.print_result(name, &result);
             summary.add(name, result);
         }
@@ -215,7 +248,8 @@ fn run_in_parallel(
 struct ResultPrinter {
     format: OutputFormat,
     uses_color: bool,
-    /// The length of the longest test name, for aligning the results.
+    reports_time: bool,
+    /// The width to which names are padded, or 0 to print them exactly as libtest does.
     name_width: usize,
 }
 
@@ -244,17 +278,29 @@ impl ResultPrinter {
 
     fn print_result(&self, name: &str, result: &TestCaseResult) {
         let (word, symbol, color) = match result {
-            TestCaseResult::Passed => ("ok", ".", ANSI_GREEN),
-            TestCaseResult::Failed(_) => ("FAILED", "F", ANSI_RED),
+            TestCaseResult::Passed(_) => ("ok", ".", ANSI_GREEN),
+            TestCaseResult::Failed(..) => ("FAILED", "F", ANSI_RED),
             TestCaseResult::Ignored => ("ignored", "i", ANSI_YELLOW),
         };
+        let seconds = match result {
+            TestCaseResult::Passed(duration) | TestCaseResult::Failed(duration, _) => {
+                self.reports_time.then_some(duration.as_secs_f64())
+            }
+            TestCaseResult::Ignored => None,
+        };
         match self.format {
-            OutputFormat::Pretty => print_text(&format!("{}\n", self.colorize(word, color))),
+            OutputFormat::Pretty => {
+                let time = seconds.map_or(String::new(), |seconds| format!(" <{seconds:.3}s>"));
+                print_text(&format!("{}{time}\n", self.colorize(word, color)));
+            }
             OutputFormat::Terse => print_text(&self.colorize(symbol, color)),
             OutputFormat::Json => {
                 let event = word.to_lowercase();
                 let mut fields = format!(r#""type": "test", "name": "{name}", "event": "{event}""#);
-                if let TestCaseResult::Failed(message) = result {
+                if let Some(seconds) = seconds {
+                    fields += &format!(r#", "exec_time": {seconds}"#);
+                }
+                if let TestCaseResult::Failed(_, message) = result {
                     let stdout = format!("Error: \"{message}\"\n");
                     // Serializing a string cannot fail.
                     let stdout = serde_json::to_string(&stdout).unwrap_or_default();
@@ -316,6 +362,19 @@ impl ResultPrinter {
         } else {
             text.to_string()
         }
+    }
+}
+
+fn print_listed_test(case: &TestCase, format: OutputFormat) {
+    let TestCase {
+        name, is_ignored, ..
+    } = case;
+    if format == OutputFormat::Json {
+        print_json_event(&format!(
+            r#""type": "test", "event": "discovered", "name": "{name}", "ignore": {is_ignored}"#
+        ));
+    } else {
+        print_text(&format!("{name}: test\n"));
     }
 }
 

@@ -12,12 +12,12 @@ use super::test_binary::{TestBinary, launcher_for};
 use super::test_result::FinishedTest;
 use crate::environment::Environment;
 use crate::protocol::{RunRequest, format_warning};
-use crate::terminal::{format_for_terminal, wrap_message, write_stdout};
+use crate::terminal::{format_for_terminal, wrap_message, write_test_output};
 use anyhow::Result;
 use crossbeam_channel::{Receiver, Sender};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The tests to run, and how to run them.
 pub(super) struct RealTimeTests {
@@ -62,6 +62,7 @@ enum RunEvent {
 
 struct FinishedRun {
     child: ChildRun,
+    duration: Duration,
     /// Whether another run overlapped this one.
     was_beside_others: bool,
 }
@@ -109,6 +110,8 @@ impl RealTimeRunner {
         let mut warnings = Vec::new();
         let mut failures = Vec::new();
         let mut run_count = 0;
+        let mut duration = Duration::ZERO;
+        let mut has_unfinished_line = false;
         while run_count < tests.environment.runs_per_test
             && (failures.is_empty() || tests.environment.keep_going)
         {
@@ -118,10 +121,12 @@ impl RealTimeRunner {
                 if tests.options.is_quiet {
                     output.extend_from_slice(bytes);
                 } else {
-                    write_stdout(bytes);
+                    write_test_output(bytes);
+                    has_unfinished_line = bytes.last().is_some_and(|&byte| byte != b'\n');
                 }
             };
             let run = self.finish_run(test, run_count, on_output);
+            duration += run.duration;
             if tests.options.is_quiet && printed_failure.is_none() {
                 let printed = run.child.test.printed_failure();
                 printed_failure = printed.map(|printed| printed.preceded_by(earlier_bytes));
@@ -138,6 +143,9 @@ impl RealTimeRunner {
                 on_output(wrap_message(&format_warning(&text)).as_bytes());
                 warnings.push(text);
             }
+        }
+        if has_unfinished_line {
+            write_test_output(b"\n");
         }
         self.shared.current_test.store(test + 1, Ordering::SeqCst);
         // Skip this test's canceled runs, up to and including its `EndOfTest`.
@@ -158,6 +166,7 @@ impl RealTimeRunner {
             outcome,
             warnings: warnings.into_iter().map(to_warning).collect(),
             printed_failure,
+            duration,
         }
     }
 
@@ -247,6 +256,7 @@ impl SharedState {
         };
         let limit = lab::time_limit(name).unwrap_or(tests.default_limit) + HANG_REPORT_TIMEOUT;
 
+        let started = Instant::now();
         let finished_before = self.finished_runs.load(Ordering::SeqCst);
         self.started_runs.fetch_add(1, Ordering::SeqCst);
         let child = match launcher_for(tests.binary.as_ref(), &tests.options) {
@@ -260,6 +270,7 @@ impl SharedState {
         self.finished_runs.fetch_add(1, Ordering::SeqCst);
         FinishedRun {
             child,
+            duration: started.elapsed(),
             was_beside_others,
         }
     }

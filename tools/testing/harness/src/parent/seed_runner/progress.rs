@@ -1,7 +1,7 @@
 //! Shows how many simulations have finished.
 
 use crate::status_line::StatusLine;
-use crate::terminal::{format_for_terminal, write_stdout};
+use crate::terminal::{format_for_terminal, write_test_output};
 use parking_lot::Mutex;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
@@ -77,8 +77,8 @@ impl Progress {
         // This also delays the next redraw until `libtest` has printed the test's result.
         self.status_line.clear();
         match std::str::from_utf8(output) {
-            Ok(text) => write_stdout(format_for_terminal(text, std::io::stdout()).as_bytes()),
-            Err(_) => write_stdout(output),
+            Ok(text) => write_test_output(format_for_terminal(text, std::io::stdout()).as_bytes()),
+            Err(_) => write_test_output(output),
         }
     }
 
