@@ -115,8 +115,8 @@ pub struct Options {
     /// Require the bonus tests of 3A for full marks, instead of counting them as extra credit.
     #[arg(long)]
     require_bonus: bool,
-    /// If a submission has several workspaces, grade the one in this folder. Default: the one with
-    /// the student's work, or else the one that is named after the lab.
+    /// If a submission has several workspaces, grade the one in this folder first. Default: the one
+    /// with the student's work, or else the one that is named after the lab.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     solution_folder: Option<String>,
     /// Whether to run the tests in real time or in simulated time.
@@ -642,6 +642,31 @@ impl Options {
         if self.cost && self.lab_part() == LabPart::Lab2A {
             bail!("--cost: measuring needs log replication. Use --part 2B, 2C or 2.");
         }
+        Ok(())
+    }
+
+    /// Fails if the repetitions that `--runs` asks for cannot finish before the deadline.
+    ///
+    /// This is not part of [`Options::validate`], because a job that is already set up still gets a
+    /// score, by simulating its runs.
+    pub fn validate_runs_fit_deadline(&self) -> Result<()> {
+        let mut tests = self.selected_tests()?;
+        tests.retain(|(test, _)| !test.is_simulated);
+        let typical_seconds: Vec<f64> = tests.iter().map(|(test, _)| test.seconds).collect();
+        let deadline = self.deadline();
+        let max_runs = time_budget::max_runs_within_deadline(deadline, &typical_seconds).max(1);
+        // A correct solution needs only the runs that it must pass.
+        let runs = self.required_passes();
+        let option = match self.required_passes {
+            Some(_) => "--must-pass",
+            None => "--runs",
+        };
+        ensure!(
+            runs <= max_runs,
+            "{option} {runs}: {} s are enough for at most {option} {max_runs}. Use fewer runs, or \
+             repeat the tests in simulation with --seeds.",
+            deadline.as_secs()
+        );
         Ok(())
     }
 

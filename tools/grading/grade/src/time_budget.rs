@@ -91,6 +91,12 @@ pub fn time_reserved_for_hunt(hunt_duration: Option<Duration>) -> Duration {
     hunt_duration.map_or(Duration::ZERO, |duration| duration + MAX_SHRINK_TIME)
 }
 
+/// Returns how many runs of each test in real time fit in `deadline`, after the build.
+pub fn max_runs_within_deadline(deadline: Duration, typical_seconds: &[f64]) -> usize {
+    let available = deadline.saturating_sub(TIME_RESERVED_FOR_BUILD);
+    available.div_duration_f64(time_reserved_for_each_test(typical_seconds)) as usize
+}
+
 /// Returns how many seeds per test fit in `deadline`, after the build and `real_runs` runs of each
 /// test in real time. `typical_seconds` holds the usual duration of each test.
 pub fn max_seeds_within_deadline(
@@ -123,12 +129,14 @@ fn time_left_after_real_time_runs(
     typical_seconds: &[f64],
     real_runs: usize,
 ) -> Duration {
-    let one_run_of_each_test: Duration = typical_seconds
-        .iter()
-        .copied()
-        .map(time_reserved_for_real_time_run)
-        .sum();
+    let one_run_of_each_test = time_reserved_for_each_test(typical_seconds);
     deadline.saturating_sub(TIME_RESERVED_FOR_BUILD + one_run_of_each_test * real_runs as u32)
+}
+
+/// Returns the time to reserve for one run of each test in real time.
+fn time_reserved_for_each_test(typical_seconds: &[f64]) -> Duration {
+    let seconds = typical_seconds.iter().copied();
+    seconds.map(time_reserved_for_real_time_run).sum()
 }
 
 #[cfg(test)]

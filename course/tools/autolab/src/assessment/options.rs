@@ -185,9 +185,9 @@ impl Options {
             "--timeout {timeout}: Autolab allows at most {MAX_AUTOLAB_TIMEOUT_SECS} s"
         );
         let grading_secs = timeout - SCORE_REPORTING_MARGIN_SECS - JOB_STARTUP_SECS;
-        self.grading
-            .with_deadline(grading_secs)
-            .validate()
+        let job = self.grading.with_deadline(grading_secs);
+        job.validate()
+            .and_then(|()| job.validate_runs_fit_deadline())
             .with_context(|| format!("with a job timeout of {timeout} s"))?;
         let tests = self.grading.selected_tests()?;
         let real_time_secs: f64 = tests.iter().map(|(test, _)| test.seconds).sum();
@@ -286,6 +286,11 @@ mod tests {
                 "--seeds 3 --timeout 180",
                 "with a job timeout of 180 s: --seeds 3",
             ),
+            ("--runs 10", "with a job timeout of 900 s: --runs 10"),
+            (
+                "--runs 5 --must-pass 3",
+                "with a job timeout of 900 s: --must-pass 3",
+            ),
             ("--hunt 1000", "with a job timeout of 900 s: --hunt 1000"),
             ("--zone Nowhere/Town", "--zone Nowhere/Town: "),
             (
@@ -313,6 +318,8 @@ mod tests {
     fn options_that_fit_the_job_timeout_are_accepted() {
         for args in [
             "--seeds 3 --hunt 60",
+            "--runs 3 --must-pass 2",
+            "--part 2A --runs 10",
             "--part both --hunt 30",
             "--time simulated --timeout 420 --long-seeds 3",
             "--part 2 --extra gate",
