@@ -24,6 +24,7 @@ use crate::ledger::corrections::{ClassData, CorrectionSemantics, Corrections};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable, NewLine};
 use crate::ledger::journal::Journal;
 use crate::ledger::records::Ledger;
+use crate::ledger::snapshots::Snapshots;
 use crate::ledger::view;
 use crate::model::lateness::LatePolicy;
 use crate::model::stable_hash::derive_first_seed;
@@ -104,12 +105,15 @@ pub fn run(
         kept_uploads::restore(results, &mut found.submissions, lab);
     }
     let contents = found.submissions.iter().map(|_| LazyContents::default());
+    let contents = Vec::from_iter(contents);
+    let claims = class.match_submissions(&found.submissions);
     let data = ClassData {
         class: &class,
         grade_book: grade_book.as_ref(),
         submissions: &found.submissions,
-        contents: &contents.collect::<Vec<_>>(),
-        claims: &class.match_submissions(&found.submissions),
+        contents: &contents,
+        claims: &claims,
+        snapshots: &Snapshots::find(&found.submissions, &contents, &claims, lab),
         roster_current_until_runs: &roster_current_until_runs,
         folder,
         policy: &policy,
@@ -447,7 +451,7 @@ fn check_most_are_for_lab(ledger: &Ledger, lab: Lab) -> Result<()> {
     let mut other_lab_count = 0;
     for attempt in ledger.records.iter().filter_map(|r| r.attempt_to_test()) {
         let upload = &attempt.submission;
-        if attempt.has_solution(lab) || !attempt.contents(lab).folders_in_doubt().is_empty() {
+        if attempt.has_solution(lab) || !attempt.other_copies(lab).is_empty() {
             count += 1;
         } else if upload.read_solution(lab.other()).is_some() {
             other_lab_count += 1;

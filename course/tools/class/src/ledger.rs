@@ -15,5 +15,6 @@ pub mod recorded_lateness;
 pub mod records;
 pub mod repeats;
 pub mod roster_uploads;
+pub mod snapshots;
 pub mod staff_commits;
 pub mod view;

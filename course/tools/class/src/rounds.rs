@@ -129,7 +129,7 @@ impl<'a> TestRounds<'a> {
                     {
                         lines.push(describe_result(&grade));
                     } else {
-                        lines.push(format!("{}: tested {}", record.name, attempt.file));
+                        lines.push(describe_tested(record, attempt, self.lab));
                         self.unannounced.insert(student);
                     }
                 }
@@ -219,7 +219,9 @@ fn prepare_input(attempt: &Attempt, lab: Lab, scratch_dir: PathBuf) -> Result<Jo
     let upload = &attempt.submission;
     let solution = attempt.solution(lab);
     // Students with the same solution share the grader's output, so it must not name a workspace.
-    let is_graded_whole = !upload.is_missing() && attempt.contents(lab).graded_folder().is_none();
+    let is_graded_whole = !upload.is_missing()
+        && attempt.contents(lab).graded_folder().is_none()
+        && (solution.is_none() || attempt.copies(lab).len() < 2);
     Ok(
         match (upload.commit_to_extract(), &upload.paths[..], solution) {
             (None, [path], _) if is_graded_whole => JobInput::Path(path.clone()),
@@ -238,6 +240,14 @@ fn prepare_input(attempt: &Attempt, lab: Lab, scratch_dir: PathBuf) -> Result<Jo
             }
         },
     )
+}
+
+fn describe_tested(record: &StudentRecord, attempt: &Attempt, lab: Lab) -> String {
+    let line = format!("{}: tested {}", record.name, attempt.file);
+    match attempt.contents(lab).graded_folder() {
+        Some(folder) => format!("{line} (the copy in {folder:?})"),
+        None => line,
+    }
 }
 
 fn describe_result(grade: &Grade) -> String {

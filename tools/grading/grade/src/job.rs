@@ -23,6 +23,7 @@ use crate::sanitize::{quote_failure, quote_output, replace_control_chars};
 use crate::scoring::{Scoreboard, TestProgress};
 use crate::signals::termination_signals;
 use crate::starter;
+use crate::submission::describe_other_copies;
 use crate::work_dir::WorkDir;
 use anyhow::{Context, Result, anyhow};
 use execute::TestRunners;
@@ -33,7 +34,7 @@ use signal_hook::iterator::Signals;
 use std::io::{IsTerminal, stdout};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -63,6 +64,8 @@ pub struct GradingJob {
     test_user: Option<u32>,
     plan: Vec<PlannedRun>,
     scoreboard: Mutex<Scoreboard>,
+    /// The note about the submission's other copies of the lab, if it has any.
+    other_copies_note: OnceLock<String>,
     /// When the grader's process started.
     started: Instant,
     /// The time by which the grader's process must have exited.
@@ -97,6 +100,7 @@ impl GradingJob {
             test_user,
             plan,
             scoreboard: Mutex::new(scoreboard),
+            other_copies_note: OnceLock::new(),
             started,
             deadline: Mutex::new(deadline),
         })
@@ -225,6 +229,8 @@ impl GradingJob {
             .workspace_rule()
             .read_submission(&[path.to_path_buf()], lab)
             .context("cannot read the submission")?;
+        let graded = submission.as_ref().ok();
+        self.note_other_copies(path, graded.map(|found| &found.submission.solution))?;
         let submission = match submission {
             Ok(found) => found.submission,
             Err(rejection) => {
@@ -257,6 +263,21 @@ impl GradingJob {
             return Ok(None);
         }
         Ok(Some(solution))
+    }
+
+    /// Says which copies of the lab at `path` differ from the `graded` one. A job has time for only
+    /// one copy.
+    fn note_other_copies(&self, path: &Path, graded: Option<&Solution>) -> Result<()> {
+        let lab = self.options.part.lab();
+        let rule = self.options.workspace_rule();
+        let copies = rule
+            .list_copies(&[path.to_path_buf()], lab)
+            .context("cannot read the submission")?;
+        if let Some(note) = describe_other_copies(&rule.select_other_copies(&copies, graded), lab) {
+            print_line(&harness::wrap_message(&format!("note: {note}")));
+            self.other_copies_note.get_or_init(|| note);
+        }
+        Ok(())
     }
 
     /// Records that the submission does not compile or contains forbidden code, so no test will
@@ -402,9 +423,16 @@ impl GradingJob {
         self.work_dir.remove_if_temporary();
 
         let result = scoreboard.into_result(self.options.hunt_points);
+        let other_copies_note = self.other_copies_note.get().map(String::as_str);
+        let other_copies_note = other_copies_note.filter(|_| result.has_lost_points());
         if let Some(path) = &self.gradescope.results_file
-            && let Err(error) =
-                gradescope::write_results_file(path, &result, &self.options, &self.gradescope)
+            && let Err(error) = gradescope::write_results_file(
+                path,
+                &result,
+                &self.options,
+                &self.gradescope,
+                other_copies_note,
+            )
         {
             self.exit_without_score(&anyhow!("cannot write {}: {error}", path.display()));
         }
@@ -414,7 +442,7 @@ impl GradingJob {
             print_line(
                 "The two lines below repeat these results as JSON, for Autolab and scripts.",
             );
-            print_line(&result.to_autolab_json());
+            print_line(&result.to_autolab_json(other_copies_note));
         }
         if let Err(error) = ensure_output_was_written() {
             self.exit_without_score(&error);

@@ -61,7 +61,7 @@ pub use scoring_policy::ScoringPolicy;
 pub use signals::termination_signals;
 pub use starter::is_handed_out_code;
 pub use submission::{
-    FoundSolution, Rejection, RejectionKind, Submission, WorkspaceRule, find_unused_code,
-    is_archive, read_submission,
+    FoundSolution, Rejection, RejectionKind, SolutionCopy, Submission, WorkspaceRule,
+    find_unused_code, is_archive, read_submission,
 };
 pub use work_dir::force_remove_dir;

@@ -47,6 +47,11 @@ impl GradingResult {
         self.tests.iter().map(|test| test.worth).sum()
     }
 
+    /// Returns whether the total is less than the tests are worth.
+    pub(crate) fn has_lost_points(&self) -> bool {
+        round_points(self.total_points()) < round_points(self.max_points())
+    }
+
     /// Returns the result of the hunt, unless the hunt was skipped or not requested.
     pub(crate) fn completed_hunt(&self) -> Option<&HuntResult> {
         self.hunt.as_ref().filter(|hunt| hunt.seconds.is_some())

@@ -7,6 +7,7 @@
 //! File names in a submission are untrusted. Messages format them with `{:?}`, which escapes
 //! control characters.
 
+mod copies;
 mod entries;
 mod file_names;
 mod rejection;
@@ -15,6 +16,8 @@ mod tests;
 mod unused_code;
 mod workspaces;
 
+pub use copies::SolutionCopy;
+pub(crate) use copies::describe_other_copies;
 pub use file_names::is_archive;
 pub use rejection::{Rejection, RejectionKind};
 pub use unused_code::find_unused_code;
@@ -54,8 +57,12 @@ pub struct FoundSolution {
     pub submission: Submission,
     /// The folder of the graded workspace, if the submission has several.
     pub folder: Option<String>,
-    /// A folder with another solution that has the lab's name, but lost because it is deeper.
+    /// The folder of another workspace with a different solution. This field is kept for programs
+    /// that predate [`WorkspaceRule::list_copies`].
+    #[doc(hidden)]
     pub rival_folder: Option<String>,
+    /// The names of the entries that make up the solution.
+    file_names: Vec<String>,
     /// The contents of the files that are part of the solution, or of a workspace without own work.
     known_files: Vec<Vec<u8>>,
 }
@@ -124,18 +131,23 @@ fn find_solution(
     lab: Lab,
     rule: &WorkspaceRule,
 ) -> Result<FoundSolution, Rejection> {
-    let is_single_file = paths.len() == 1 && paths[0].is_file();
     let search = SearchOptions {
         lab,
         rule,
         depth: 0,
     };
-    match entries {
-        // A single file is treated as an archive even if it has no extension.
-        [entry] if is_single_file && !is_source_file(&entry.name) => {
-            find_solution_in_archive(entry, search)
-        }
-        _ => find_solution_in_entries(entries, search),
+    match find_only_archive(entries, paths) {
+        Some(archive) => find_solution_in_archive(archive, search),
+        None => find_solution_in_entries(entries, search),
+    }
+}
+
+/// Returns the entry of a submission that is a single file, unless that is a source file. Such a
+/// file is treated as an archive even if it has no extension.
+fn find_only_archive<'a>(entries: &'a [Entry], paths: &[PathBuf]) -> Option<&'a Entry> {
+    match (entries, paths) {
+        ([entry], [path]) if path.is_file() && !is_source_file(&entry.name) => Some(entry),
+        _ => None,
     }
 }
 
@@ -168,7 +180,7 @@ fn find_solution_in_entries(
         .filter(|entry| !file_names::is_hidden_or_backup(&entry.path))
         .collect();
     let outermost = assemble_solution(&entries, &entries, search);
-    let roots = workspaces::find_roots(&entries, lab);
+    let roots = workspaces::find_roots(&entries, lab).into_candidates();
     if roots.len() < 2 {
         return outermost;
     }
@@ -219,12 +231,8 @@ fn find_solution_in_entries(
     if rule.is_outside_named_folder(&chosen.root) {
         remarks.push("no workspace is in the folder that --solution-folder names".to_string());
     }
-    if let Some(rival) = rule.find_rival(&copies, chosen, lab) {
-        remarks.push(format!(
-            "the more deeply nested {rival:?} has another solution"
-        ));
-        found.rival_folder = Some(rival);
-    }
+    let is_rival = |other: &&Workspace| other.has_own_work && other.solution != chosen.solution;
+    found.rival_folder = copies.iter().find(is_rival).map(Workspace::name);
     found.known_files.extend(handed_out_files);
     found.folder = Some(name);
     Ok(found)
@@ -312,6 +320,7 @@ fn assemble_solution(
     let used = entries
         .iter()
         .filter(|entry| used_names.contains(&entry.name));
+    let file_names = used.clone().map(|entry| entry.name.clone()).collect();
     Ok(FoundSolution {
         submission: Submission {
             solution: Solution { lab, files },
@@ -319,6 +328,7 @@ fn assemble_solution(
         },
         folder: None,
         rival_folder: None,
+        file_names,
         known_files: used.filter_map(|entry| entry.read_source().ok()).collect(),
     })
 }

@@ -90,8 +90,11 @@ impl Inquiry<'_> {
             match self.review(ledger, record) {
                 Ok(_) => {}
                 Err(Obstacle::Untested(attempt)) => {
-                    if record.attempt_to_test().map(|one| one.upload_id) != Some(attempt.upload_id)
-                    {
+                    let is_planned = record.attempt_to_test().is_some_and(|planned| {
+                        planned.upload_id == attempt.upload_id
+                            && planned.selected_folder() == attempt.selected_folder()
+                    });
+                    if !is_planned {
                         ledger.records[student].untested = Some(*attempt);
                     }
                 }
@@ -197,6 +200,7 @@ impl Inquiry<'_> {
         for (index, &student) in students.iter().enumerate() {
             let outcome = match records.get(index).map(|record| self.review(ledger, record)) {
                 Some(Ok(outcome)) => outcome,
+                Some(Err(Obstacle::Untested(_))) if !reading.needs_grade => Outcome::Untested,
                 Some(Err(Obstacle::Untested(attempt))) => return Err(attempt),
                 Some(Err(Obstacle::Doubt(doubt))) => {
                     next_doubt.get_or_insert(doubt);

@@ -35,6 +35,8 @@ pub enum Outcome {
     NoGrade,
     /// The grade depends on a further question.
     Undecided,
+    /// The tests run only if the instructor gives this answer.
+    Untested,
 }
 
 impl Answer {
@@ -45,6 +47,7 @@ impl Answer {
             match outcome {
                 Outcome::Grade(grade) => clauses.push(format!("{name} gets {grade}")),
                 Outcome::Undecided => clauses.push(format!("{name} needs another answer")),
+                Outcome::Untested => clauses.push(format!("the next run tests it for {name}")),
                 Outcome::NoGrade => ungraded.push(name),
             }
         }

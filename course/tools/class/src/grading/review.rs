@@ -5,6 +5,7 @@
 //! code's mistakes.
 
 mod adjustment;
+mod copies;
 mod course_system;
 mod notes;
 mod unreadable;
@@ -79,10 +80,13 @@ impl Reviewer<'_> {
         if let Some(points) = review.find_standing_points()? {
             grade.override_points(points, given.scheme);
             grade.notes.push(review.describe_standing_grade(points));
-        } else if grade.status != Status::Excused && !review.is_confirmed() {
+        } else if grade.status != Status::Excused {
             // Updating the lab takes away no grade that an earlier release gave.
             let previous = given.find(&record.name);
-            if previous.is_some_and(|one| one.is_unreviewed(review.points)) {
+            if review.is_confirmed() {
+                // Confirming the points of one copy does not say that it is the right copy.
+                review.check_other_copies()?;
+            } else if previous.is_some_and(|one| one.is_unreviewed(review.points)) {
                 if review.check().is_err() {
                     grade.notes.push(
                         "another upload may earn more, but an earlier release's grade stays".into(),
@@ -113,6 +117,7 @@ struct GradeReview<'a> {
 
 impl GradeReview<'_> {
     fn check(&self) -> Result<(), Obstacle> {
+        self.check_other_copies()?;
         self.check_unreadable_uploads()?;
         self.check_other_uploads()?;
         self.check_partners()?;
@@ -138,11 +143,10 @@ impl GradeReview<'_> {
         let owner_line = attempt.assigned_on_line.filter(|_| is_by_hand);
         let line = attempt.verdict.as_ref().map(|one| one.line).or(owner_line);
         let is_named = line.is_some_and(|line| line <= correction.line);
-        let first_run = correction.first_run;
-        let last_seen_run = if is_named || first_run <= 1 {
-            first_run
+        let last_seen_run = if is_named {
+            correction.first_run
         } else {
-            first_run - 1
+            correction.last_seen_run()
         };
         is_new_since(&self.record.attempts, attempt, last_seen_run, self.lab)
             && matches!(

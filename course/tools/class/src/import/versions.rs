@@ -9,11 +9,12 @@ use crate::model::identifier::is_number;
 use crate::model::lms;
 use crate::model::stable_hash::hash_contents;
 use crate::model::submission::{
-    Submission, SubmissionTime, UNCOMMITTED_VERSION, file_name, list_folder,
+    Contents, Submission, SubmissionTime, UNCOMMITTED_VERSION, file_name, is_same_without_crlf,
+    list_folder,
 };
+use anyhow::{Result, ensure};
 use grade::is_archive;
 use grade::lab::Lab;
-use handin::Solution;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -33,7 +34,13 @@ pub fn split_into_uploads(mut unsplit: Submission, lab: Lab) -> Vec<Submission> 
     let mut uploads = if *unsplit.system == lms::ILIAS && unsplit.export_entry.is_some() {
         vec![unsplit]
     } else {
-        split_commits(&unsplit, lab).unwrap_or_else(|| split_files(unsplit))
+        match split_commits(&unsplit, lab) {
+            Ok(Some(commits)) => commits,
+            result => {
+                unsplit.history_error = result.err().map(|error| format!("{error:#}"));
+                split_files(unsplit)
+            }
+        }
     };
     for upload in &mut uploads {
         upload.identity.fingerprint = Some(compute_fingerprint(upload));
@@ -66,25 +73,20 @@ fn compute_fingerprint(upload: &Submission) -> u64 {
 /// Returns an upload for each commit that changes a source file, and one for any uncommitted
 /// changes. Returns `None` if `unsplit` should not be treated as a git repository, or has no such
 /// commits.
-fn split_commits(unsplit: &Submission, lab: Lab) -> Option<Vec<Submission>> {
-    let can_be_clone = [&lms::COLLECTED_BY_HAND, &lms::GITHUB_CLASSROOM].contains(&unsplit.system);
+fn split_commits(unsplit: &Submission, lab: Lab) -> Result<Option<Vec<Submission>>> {
     // The instructor's `late` folder overrides a commit's time, which the student can forge.
-    if !can_be_clone || unsplit.is_marked_late() {
-        return None;
+    if !lms::SYSTEMS_WITH_CLONES.contains(&unsplit.system) || unsplit.is_marked_late() {
+        return Ok(None);
     }
-    let clone = match &list_folder(&unsplit.paths[0]).ok()?[..] {
+    let clone = match &list_folder(&unsplit.paths[0]).unwrap_or_default()[..] {
         [only] if only.join(".git").exists() => only.clone(),
         _ => unsplit.paths[0].clone(),
     };
-    let mut commits = Commit::list(&clone)?;
-    let head = commits.iter_mut().rfind(|one| !one.is_on_other_branch)?;
-    let committed = head.read_submission(lab, &unsplit.workspace_rule).ok()?;
-    let committed = committed.ok().map(|found| found.submission.solution);
-    let is_clean = without_crlf(committed) == without_crlf(unsplit.read_solution(lab));
-    head.is_checked_out = is_clean;
-
+    if !clone.join(".git").exists() {
+        return Ok(None);
+    }
     let mut uploads = Vec::new();
-    for commit in commits {
+    for commit in Commit::list(&clone)? {
         uploads.push(Submission {
             time: SubmissionTime::new(Some(commit.time), "the commit's time"),
             version: Some(commit.hash.chars().take(SHORT_HASH_DIGITS).collect()),
@@ -92,20 +94,37 @@ fn split_commits(unsplit: &Submission, lab: Lab) -> Option<Vec<Submission>> {
             ..unsplit.clone()
         });
     }
-    if !is_clean {
+    let Some(head) = uploads.iter_mut().rfind(|one| !one.is_on_other_branch()) else {
+        return Ok(None);
+    };
+    if has_uncommitted_work(unsplit, head, lab)? {
         uploads.push(Submission {
             version: Some(UNCOMMITTED_VERSION.to_string()),
             ..unsplit.clone()
         });
+    } else if let Some(commit) = &mut head.commit {
+        commit.is_checked_out = true;
     }
-    Some(uploads)
+    Ok(Some(uploads))
 }
 
-/// Returns the text of each of the solution's files without carriage returns. Git on Windows adds
-/// them to the working tree, which must not count as a change.
-fn without_crlf(solution: Option<Solution>) -> Vec<String> {
-    let files = solution.into_iter().flat_map(|solution| solution.files);
-    files.map(|(_, text)| text.replace('\r', "")).collect()
+/// Returns whether the working `tree` has a solution that the commit `head` lacks.
+fn has_uncommitted_work(tree: &Submission, head: &Submission, lab: Lab) -> Result<bool> {
+    let committed = head.read_contents(lab);
+    ensure!(committed != Contents::Unknown, "its last commit is damaged");
+    let solution = tree.read_solution(lab);
+    if !is_same_without_crlf(solution.as_ref(), committed.solution()) {
+        return Ok(true);
+    }
+    let rule = &tree.workspace_rule;
+    let mut others = rule.select_other_copies(&tree.read_copies(lab), solution.as_ref());
+    if !others.is_empty() {
+        for copy in head.read_copies(lab) {
+            others
+                .retain(|other| !is_same_without_crlf(Some(&other.solution), Some(&copy.solution)));
+        }
+    }
+    Ok(!others.is_empty())
 }
 
 /// Returns an upload for each archive, and for each version of the source files outside them.
@@ -129,6 +148,7 @@ fn split_files(unsplit: Submission) -> Vec<Submission> {
         Submission {
             sequence: numbers.max().unwrap_or(unsplit.sequence),
             export_entry: unsplit.export_entry.clone().or(folder),
+            has_separate_archives: paths.iter().any(|path| path.is_dir()),
             paths,
             ..unsplit.clone()
         }

@@ -6,6 +6,7 @@ use crate::ledger::corrections_table::FIRST_TRIAL_LINE;
 use crate::model::lateness::{Lateness, LatenessFinding};
 use crate::model::lms;
 use crate::model::submission::{Contents, LazyContents, Submission};
+use grade::SolutionCopy;
 use grade::lab::Lab;
 use handin::Solution;
 
@@ -17,6 +18,8 @@ pub struct Attempt {
     pub upload_id: usize,
     pub submission: Submission,
     pub lazy_contents: LazyContents,
+    /// If a folder was selected, the attempt as it is with the copy that the grader's rules pick.
+    pub without_selection: Option<Box<Attempt>>,
     /// The upload's name in the ledger.
     pub file: String,
     /// The evidence that this student made the upload.
@@ -109,8 +112,11 @@ impl Attempt {
         self.decision == Decision::Undecided
     }
 
-    /// Makes the attempt stand for the workspace in `folder`, if the upload has several.
+    /// Makes the attempt stand for the copy of the lab in `folder`, if the upload has several.
     pub fn select_folder(&mut self, folder: &str) {
+        if self.without_selection.is_none() {
+            self.without_selection = Some(Box::new(self.clone()));
+        }
         self.submission.workspace_rule.folder = Some(folder.to_string());
         self.lazy_contents = self.lazy_contents.in_folder(folder);
         // The working tree may have uncommitted changes in this folder.
@@ -121,7 +127,61 @@ impl Attempt {
 
     pub fn contents(&self, lab: Lab) -> &Contents {
         let contents = &self.lazy_contents.contents;
-        contents.get_or_init(|| self.submission.read_contents(lab))
+        contents.get_or_init(|| {
+            let by_rule = self.submission.read_contents(lab);
+            // The rules know only workspaces, but the selected copy may be in an archive.
+            match self.find_selected_copy(lab) {
+                Some(copy) if by_rule.solution() != Some(&copy.solution) => Contents::Solution {
+                    solution: copy.solution.clone(),
+                    folder: Some(copy.location.clone()),
+                },
+                _ => by_rule,
+            }
+        })
+    }
+
+    /// Returns the argument of the last call to [`Attempt::select_folder`].
+    pub fn selected_folder(&self) -> Option<&str> {
+        self.without_selection.as_ref()?;
+        self.submission.workspace_rule.folder.as_deref()
+    }
+
+    fn find_selected_copy(&self, lab: Lab) -> Option<&SolutionCopy> {
+        let folder = self.selected_folder()?;
+        let mut copies = self.copies(lab).iter();
+        copies.find(|copy| copy.location == folder)
+    }
+
+    /// Returns every complete copy of the lab in the upload.
+    pub fn copies(&self, lab: Lab) -> &[SolutionCopy] {
+        let copies = &self.lazy_contents.copies;
+        copies.get_or_init(|| self.submission.read_copies(lab))
+    }
+
+    /// Returns the copies that could earn other points than the attempt's solution.
+    pub fn other_copies(&self, lab: Lab) -> &[SolutionCopy] {
+        let rule = &self.submission.workspace_rule;
+        let select = || rule.select_other_copies(self.copies(lab), self.solution(lab));
+        self.lazy_contents.other_copies.get_or_init(select)
+    }
+
+    /// Returns where in the upload the attempt's solution is.
+    pub fn solution_location(&self, lab: Lab) -> Option<&str> {
+        let solution = self.solution(lab)?;
+        let copies = self.copies(lab).iter();
+        let mut locations = copies
+            .filter(|copy| copy.solution == *solution)
+            .map(|copy| copy.location.as_str());
+        let folder = self.contents(lab).graded_folder();
+        let in_graded_folder = locations.clone().find(|&one| Some(one) == folder);
+        in_graded_folder.or(locations.next())
+    }
+
+    /// Returns whether both attempts have the same solution, and the same other copies.
+    pub fn has_same_copies(&self, other: &Attempt, lab: Lab) -> bool {
+        let others = other.other_copies(lab).iter().map(|copy| &copy.solution);
+        let own = self.other_copies(lab).iter().map(|copy| &copy.solution);
+        self.solution(lab) == other.solution(lab) && own.eq(others)
     }
 
     /// Returns the names of the files that may have a solution, but that the grader does not use.

@@ -12,6 +12,7 @@ use crate::ledger::corrections_table::{
     CORRECTIONS_FILE, CorrectionsTable, FIRST_TRIAL_LINE, Line, NO_STUDENT,
 };
 use crate::ledger::journal::{CorrectionLineRecord, Journal};
+use crate::ledger::snapshots::Snapshots;
 use crate::model::indexes_where;
 use crate::model::lateness::LatePolicy;
 use crate::model::submission::{LazyContents, Submission, relative_path};
@@ -35,6 +36,16 @@ impl<T> Corrected<T> {
     pub fn source(&self) -> String {
         describe_correction_line(self.line)
     }
+
+    /// Returns the last run whose uploads the instructor had seen when writing the value. A value
+    /// that precedes every run is about the uploads of the first.
+    pub fn last_seen_run(&self) -> u32 {
+        if self.first_run <= 1 {
+            self.first_run
+        } else {
+            self.first_run - 1
+        }
+    }
 }
 
 pub fn describe_correction_line(number: usize) -> String {
@@ -53,7 +64,7 @@ pub struct StudentCorrections {
     pub adjustment: Option<Corrected<f64>>,
     /// The points that the instructor has checked, so that they raise no doubt.
     pub confirmed: Option<Corrected<f64>>,
-    /// The folder to grade in each upload that has several workspaces.
+    /// The location of the copy to grade in each upload that has several copies of the lab.
     pub folder: Option<Corrected<String>>,
     pub comment: Option<Corrected<String>>,
 }
@@ -143,6 +154,7 @@ pub struct ClassData<'a> {
     /// For each submission, the students who may have made it. This is based only on the downloaded
     /// files and the roster.
     pub claims: &'a [Vec<AuthorClaim>],
+    pub snapshots: &'a Snapshots,
     /// For each student, the number of the last grading run for which the student's row in the
     /// roster was up to date. The row does not describe uploads that appeared in later runs.
     pub roster_current_until_runs: &'a [u32],
@@ -488,8 +500,8 @@ fn find_uploads(
     let versions = known.clone();
     known.retain(|&id| !versions.iter().any(|&other| is_replaced_by(id, other)));
     Ok(MatchingUploads {
-        existing_when_written: known,
-        arrived_later: later,
+        existing_when_written: data.snapshots.replace_with_commits(&known),
+        arrived_later: data.snapshots.replace_with_commits(&later),
         written_after_run,
     })
 }

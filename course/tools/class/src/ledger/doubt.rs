@@ -29,6 +29,8 @@ pub struct Reading {
     pub condition: String,
     /// The correction, whose first cell names its file or its student.
     pub line: NewLine,
+    /// Whether the question states this reading's grade, which may take further tests.
+    pub needs_grade: bool,
 }
 
 impl Reading {
@@ -36,6 +38,7 @@ impl Reading {
         Reading {
             condition: condition.to_string(),
             line: vec![("file", file.to_string())],
+            needs_grade: true,
         }
     }
 
@@ -43,11 +46,17 @@ impl Reading {
         Reading {
             condition: condition.to_string(),
             line: vec![("student", name.to_string())],
+            needs_grade: true,
         }
     }
 
     pub fn with_cell(mut self, column: &'static str, value: impl ToString) -> Reading {
         self.line.push((column, value.to_string()));
+        self
+    }
+
+    pub fn without_testing(mut self) -> Reading {
+        self.needs_grade = false;
         self
     }
 

@@ -244,8 +244,12 @@ impl Journal {
             upload.identity.last_run = self.run;
         }
         for old in &mut gone {
-            let is_replaced = present.iter().any(|new| has_same_path(old, new));
-            if is_replaced {
+            // A name without a version would also refer to each commit that is now at this path.
+            let takes_name = |new: &Submission| {
+                has_same_path(old, new)
+                    || old.version.is_none() && old.main_path() == new.main_path()
+            };
+            if present.iter().any(takes_name) {
                 old.version = Some(format!("replaced-{}", old.identity.serial));
             }
         }

@@ -124,7 +124,10 @@ impl LatenessFinder<'_> {
     ) -> Vec<usize> {
         let name = &self.data.class.members[self.student].name;
         if let Some(serials) = seen.targets.get(name) {
-            return indexes_where(attempts, |attempt| serials.contains(&attempt.serial()));
+            let uploads = self.data.submissions;
+            let ids = indexes_where(uploads, |upload| serials.contains(&upload.identity.serial));
+            let ids = self.data.snapshots.replace_with_commits(&ids);
+            return indexes_where(attempts, |attempt| ids.contains(&attempt.upload_id));
         }
         let written_after_run = seen.written_after_run(attempts.iter().map(|one| &one.submission));
         let known = indexes_where(attempts, |attempt| {
@@ -188,6 +191,10 @@ impl LatenessFinder<'_> {
             mark.or(status)
         };
         best.unwrap_or_else(|| {
+            if let Some(error) = &submission.history_error {
+                let source = format!("the repository's history is unreadable: {error}");
+                return LatenessFinding::new(Lateness::Unknown, source);
+            }
             let source = match submission.time {
                 Some(_) => "no deadline was given with --due",
                 None if submission.is_missing() => "the upload is missing",
@@ -430,8 +437,10 @@ fn infer_lateness_from_order(attempts: &mut [Attempt]) {
             let source = "a later upload was on time";
             attempts[index].late_finding = LatenessFinding::new(Lateness::ON_TIME, source);
         } else if attempt.max_days_late.is_none() {
+            // A commit can be older than an upload that an earlier download had, so it is no limit.
             let later = attempts.iter().filter(|other| {
                 other.submission.has_same_account(&attempt.submission)
+                    && other.submission.commit.is_none()
                     && other.is_newer_than(attempt)
             });
             attempts[index].max_days_late = later.filter_map(|other| other.max_days_late).min();

@@ -303,7 +303,9 @@ impl LedgerBuilder<'_> {
     fn collect_attempts(&self, student: usize) -> Vec<Attempt> {
         let mut attempts = Vec::new();
         for (id, claims) in self.claims.iter().enumerate() {
-            if let Some(claim) = claims.iter().find(|claim| claim.student == student) {
+            if let Some(claim) = claims.iter().find(|claim| claim.student == student)
+                && !self.data.snapshots.contains(id)
+            {
                 attempts.push(self.build_attempt(id, claim));
             }
         }
@@ -341,9 +343,12 @@ impl LedgerBuilder<'_> {
             .and_then(|roster| roster.students[claim.student].moodle_status.as_ref());
         let claims = self.claims[id].iter();
         let names = claims.map(|claim| class.members[claim.student].name.clone());
+        let mut seen = submission.clone();
+        seen.identity.first_run = self.data.snapshots.first_run(id, self.data.submissions);
         Attempt {
             upload_id: id,
-            submission: submission.clone(),
+            submission: seen,
+            without_selection: None,
             lazy_contents: self.data.contents[id].clone(),
             file: submission.display_path(self.data.folder),
             claim: claim.clone(),
@@ -394,7 +399,7 @@ impl LedgerBuilder<'_> {
         let folder = self.data.folder;
         let mut unowned: Vec<UnownedSubmission> = Vec::new();
         for (id, submission) in self.data.submissions.iter().enumerate() {
-            if !self.claims[id].is_empty() {
+            if !self.claims[id].is_empty() || self.data.snapshots.contains(id) {
                 continue;
             }
             let mut verdicts = self.corrections.verdicts.iter().rev();

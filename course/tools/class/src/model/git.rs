@@ -3,9 +3,7 @@
 //! The repository's configuration is untrusted, and could make git start other programs. Git
 //! therefore runs in an empty temporary repository, which uses only the student's objects and refs.
 
-use anyhow::{Context, Result, ensure};
-use grade::lab::Lab;
-use grade::{FoundSolution, Rejection, WorkspaceRule};
+use anyhow::{Context, Result, bail, ensure};
 use handin::write_atomically;
 use jiff::Timestamp;
 use std::fs;
@@ -33,12 +31,24 @@ const UNGRADED_DIRS: [&str; 7] = [
 /// file exactly as it was committed.
 const VERBATIM_EXPORT_ATTRIBUTES: &str = "* -export-ignore -export-subst -text -ident -filter\n";
 
-const SHA256_HEX_DIGITS: usize = 64;
+/// The settings under `extensions` that say how a repository stores its objects and its refs.
+const FORMAT_EXTENSIONS: [&str; 2] = ["objectformat", "refstorage"];
+
+/// The paths in a student's `.git` that hold its refs, in either of git's formats, and the commits
+/// at which a shallow history ends.
+const LINKED_PATHS: [&str; 6] = [
+    "refs/heads",
+    "refs/remotes",
+    "refs/tags",
+    "packed-refs",
+    "reftable",
+    "shallow",
+];
 
 /// A commit that changes a file which may be graded.
 #[derive(Clone, Debug)]
 pub struct Commit {
-    git_dir: PathBuf,
+    repository: Repository,
     pub hash: String,
     /// When it was committed, according to the committer's machine.
     pub time: Timestamp,
@@ -61,29 +71,27 @@ pub struct Commit {
 
 impl Commit {
     /// Lists the commits on all of a clone's branches that change a file which may be graded,
-    /// oldest first. Returns `None` if the folder has no history that git can read.
-    pub fn list(clone: &Path) -> Option<Vec<Commit>> {
-        let git_dir = clone.join(".git").canonicalize().ok()?;
-        let head = resolve_head(&git_dir)?;
+    /// oldest first.
+    pub fn list(clone: &Path) -> Result<Vec<Commit>> {
+        let repository = Repository::open(clone)?;
         let format = "--format=%H%x09%ct%x09%at%x09%P%x09%an <%ae>";
         let included = SOLUTION_FILE_PATTERNS.map(|pattern| format!(":(icase){pattern}"));
-        let read_log = |options: &[&str]| {
+        let read_log = |options: &[&str]| -> Result<String> {
             let mut args = vec!["log", "--topo-order", "--reverse", "--parents", format];
             args.extend(options);
             // By default, git hides a branch whose changes a merge discarded.
-            args.extend(["--full-history", "--simplify-merges", head.as_str(), "--"]);
+            args.extend(["--full-history", "--simplify-merges", "HEAD", "--"]);
             args.extend(included.iter().map(String::as_str));
-            let output = run_git(&git_dir, &head, &args).ok()?;
-            Some(String::from_utf8_lossy(&output).into_owned())
+            Ok(String::from_utf8_lossy(&repository.run(&args)?).into_owned())
         };
         let current_log = read_log(&[])?;
         let full_log = read_log(&["--branches", "--remotes=origin", "--tags"]);
-        let shallow = fs::read_to_string(git_dir.join("shallow")).unwrap_or_default();
+        let shallow = fs::read_to_string(repository.git_dir.join("shallow")).unwrap_or_default();
         let mut commits: Vec<Commit> = Vec::new();
         for line in full_log.as_ref().unwrap_or(&current_log).lines() {
             let fields: Vec<&str> = line.splitn(5, '\t').collect();
             let [hash, seconds, author_seconds, parents, author] = fields[..] else {
-                return None;
+                bail!("a commit is malformed");
             };
             let mut ancestor_flags = vec![false; commits.len()];
             let mut parent_authors = Vec::new();
@@ -94,22 +102,25 @@ impl Commit {
                     *own |= inherited;
                 }
             }
-            let time = Timestamp::from_second(seconds.parse().ok()?).ok()?;
-            let is_on_other_branch = !current_log.contains(hash);
+            let parse_time = |seconds: &str| {
+                let time = seconds.parse().ok().map(Timestamp::from_second);
+                let time = time.and_then(Result::ok);
+                time.with_context(|| format!("commit {hash} has an invalid time"))
+            };
             commits.push(Commit {
-                git_dir: git_dir.clone(),
+                repository: repository.clone(),
                 hash: hash.to_string(),
-                time,
-                author_time: Timestamp::from_second(author_seconds.parse().ok()?).ok()?,
+                time: parse_time(seconds)?,
+                author_time: parse_time(author_seconds)?,
                 author: author.to_string(),
                 ancestor_flags,
                 is_shallow_boundary: shallow.contains(hash),
                 is_checked_out: false,
-                is_on_other_branch,
+                is_on_other_branch: !current_log.contains(hash),
                 parent_authors,
             });
         }
-        Some(commits)
+        Ok(commits)
     }
 
     pub fn is_merge(&self) -> bool {
@@ -129,71 +140,79 @@ impl Commit {
     /// Returns the commit's files as a tar archive.
     pub fn to_archive(&self) -> Result<Vec<u8>> {
         let args = ["archive", "--format=tar", &self.hash, "--"];
-        run_git(&self.git_dir, &self.hash, &args)
-            .with_context(|| format!("cannot read {} in {}", self.hash, self.git_dir.display()))
-    }
-
-    /// Reads the source code. The inner error says why the grader would reject it.
-    pub fn read_submission(
-        &self,
-        lab: Lab,
-        rule: &WorkspaceRule,
-    ) -> Result<Result<FoundSolution, Rejection>> {
-        let folder = tempfile::tempdir()?;
-        let path = folder.path().join("commit.tar");
-        fs::write(&path, self.to_archive()?)?;
-        rule.read_submission(&[path], lab)
+        let git_dir = self.repository.git_dir.display();
+        let archive = self.repository.run(&args);
+        archive.with_context(|| format!("cannot read {} in {git_dir}", self.hash))
     }
 }
 
-/// Runs git with `args` on the objects in `git_dir`, and returns its output.
-///
-/// `hash` can be the hash of any commit. Its length shows whether the repository uses SHA-1 or
-/// SHA-256. This function appends the paths to exclude, so `args` must include `--`.
-fn run_git(git_dir: &Path, hash: &str, args: &[&str]) -> Result<Vec<u8>> {
-    let repository = tempfile::tempdir()?;
-    let own_dir = repository.path();
-    fs::create_dir(own_dir.join("refs"))?;
-    for name in ["refs/heads", "refs/remotes", "refs/tags", "packed-refs"] {
-        symlink(git_dir.join(name), own_dir.join(name))?;
+/// A student's repository.
+#[derive(Clone, Debug)]
+struct Repository {
+    git_dir: PathBuf,
+    /// The configuration of the temporary repository, which has only the [`FORMAT_EXTENSIONS`].
+    config: String,
+}
+
+impl Repository {
+    fn open(clone: &Path) -> Result<Repository> {
+        let git_dir = clone.join(".git").canonicalize()?;
+        let mut config = "[core]\nrepositoryformatversion = 1\n[extensions]\n".to_string();
+        for name in FORMAT_EXTENSIONS {
+            // With `--file`, git reads the student's configuration as data, and obeys none of it.
+            let mut git = git_command(Path::new("/dev/null"));
+            git.args(["config", "--default=", "--file"]);
+            git.arg(git_dir.join("config"));
+            git.args(["--get", &format!("extensions.{name}")]);
+            let value = String::from_utf8(read_output(git)?)?;
+            let value = value.trim();
+            ensure!(
+                value.chars().all(|c| c.is_ascii_alphanumeric()),
+                "its setting extensions.{name} is invalid"
+            );
+            if !value.is_empty() {
+                config += &format!("{name} = {value}\n");
+            }
+        }
+        Ok(Repository { git_dir, config })
     }
-    fs::write(own_dir.join("HEAD"), "ref: refs/heads/none\n")?;
-    write_atomically(&own_dir.join("info/attributes"), VERBATIM_EXPORT_ATTRIBUTES)?;
-    if hash.len() == SHA256_HEX_DIGITS {
-        let config = "[core]\nrepositoryformatversion = 1\n[extensions]\nobjectformat = sha256\n";
-        fs::write(own_dir.join("config"), config)?;
+
+    /// Runs git with `args`, and returns its output. This function appends the paths to exclude, so
+    /// `args` must include `--`.
+    fn run(&self, args: &[&str]) -> Result<Vec<u8>> {
+        let temporary = tempfile::tempdir()?;
+        let own_dir = temporary.path();
+        fs::create_dir(own_dir.join("refs"))?;
+        for name in LINKED_PATHS {
+            symlink(self.git_dir.join(name), own_dir.join(name))?;
+        }
+        // Git does not follow a link in place of this file.
+        fs::copy(self.git_dir.join("HEAD"), own_dir.join("HEAD")).context("it has no HEAD")?;
+        fs::write(own_dir.join("config"), &self.config)?;
+        write_atomically(&own_dir.join("info/attributes"), VERBATIM_EXPORT_ATTRIBUTES)?;
+        let mut git = git_command(own_dir);
+        git.args(["--bare", "--no-replace-objects"])
+            .args(args)
+            .args(UNGRADED_DIRS.map(|path| format!(":(exclude){path}")))
+            .env("GIT_OBJECT_DIRECTORY", self.git_dir.join("objects"))
+            .current_dir(own_dir);
+        read_output(git)
     }
-    if let Ok(boundary) = fs::read(git_dir.join("shallow")) {
-        fs::write(own_dir.join("shallow"), boundary)?;
-    }
-    let output = Command::new("git")
-        .args(["--bare", "--no-replace-objects"])
-        .args(args)
-        .args(UNGRADED_DIRS.map(|path| format!(":(exclude){path}")))
-        .env("GIT_DIR", own_dir)
-        .env("GIT_OBJECT_DIRECTORY", git_dir.join("objects"))
+}
+
+/// Returns a git command for the repository `git_dir`, which ignores this machine's configuration.
+fn git_command(git_dir: &Path) -> Command {
+    let mut git = Command::new("git");
+    git.env("GIT_DIR", git_dir)
         .env("GIT_CONFIG_GLOBAL", "/dev/null")
-        .env("GIT_CONFIG_NOSYSTEM", "1")
-        .current_dir(own_dir)
-        .output()
-        .context("cannot run git")?;
-    let message = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "git failed: {}", message.trim());
-    Ok(output.stdout)
+        .env("GIT_CONFIG_NOSYSTEM", "1");
+    git
 }
 
-/// Returns the hash of the commit that `HEAD` points to.
-fn resolve_head(git_dir: &Path) -> Option<String> {
-    let read = |name: &str| fs::read_to_string(git_dir.join(name)).ok();
-    let head = read("HEAD")?;
-    let reference = head.trim().trim_start_matches("ref: ");
-    let read_packed = || {
-        let packed = read("packed-refs")?;
-        let hash = packed.lines().find_map(|line| line.strip_suffix(reference));
-        hash.map(str::to_string)
-    };
-    let target = read(reference).or_else(read_packed);
-    let hash = target.as_deref().unwrap_or(reference).trim();
-    let is_hash = !hash.is_empty() && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
-    is_hash.then(|| hash.to_string())
+fn read_output(mut git: Command) -> Result<Vec<u8>> {
+    let output = git.output().context("cannot run git")?;
+    let message = String::from_utf8_lossy(&output.stderr);
+    let words = Vec::from_iter(message.split_whitespace());
+    ensure!(output.status.success(), "git failed: {}", words.join(" "));
+    Ok(output.stdout)
 }

@@ -67,6 +67,9 @@ pub const COLLECTED_BY_HAND: CourseSystem = CourseSystem {
     ],
 };
 
+/// The systems whose uploads can be git repositories.
+pub const SYSTEMS_WITH_CLONES: [&CourseSystem; 2] = [&COLLECTED_BY_HAND, &GITHUB_CLASSROOM];
+
 pub const AUTOLAB: CourseSystem = CourseSystem {
     name: "Autolab",
     file_pattern: r"^(?<email>[^@]+@[^_]+)_(?<attempt>\d+)_.",

@@ -5,8 +5,9 @@ use crate::model::git::Commit;
 use crate::model::identifier::{Author, Kind};
 use crate::model::lateness::LatenessFinding;
 use crate::model::lms::{self, CourseSystem};
+use anyhow::Result;
 use grade::lab::{Lab, PRISTINE_ARCHIVE_PATH};
-use grade::{Rejection, RejectionKind, WorkspaceRule};
+use grade::{FoundSolution, Rejection, RejectionKind, SolutionCopy, WorkspaceRule};
 use handin::Solution;
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -39,6 +40,10 @@ pub struct Submission {
     pub export_entry: Option<PathBuf>,
     /// The git commit that this upload represents, if `paths` is a repository.
     pub commit: Option<Commit>,
+    /// If `paths` is a repository whose history git cannot read, git's error message.
+    pub history_error: Option<String>,
+    /// Whether the archives in `paths` were split off as uploads of their own.
+    pub has_separate_archives: bool,
     /// A label that distinguishes uploads with the same path, such as a short commit hash.
     pub version: Option<String>,
     pub system: &'static CourseSystem,
@@ -58,6 +63,8 @@ pub struct Submission {
     pub missing_because: Option<String>,
     /// If the upload is missing, what it contained when an earlier run saw it.
     pub kept_contents: Contents,
+    /// If the upload is missing, the copies of the lab that it contained.
+    pub kept_copies: Vec<SolutionCopy>,
     /// In Moodle, a hash of each other file of the submission, such as a write-up.
     pub attachments: Vec<u64>,
     /// If this is a placeholder for an upload that only the roster mentions, the index of the
@@ -74,12 +81,10 @@ pub enum Contents {
         solution: Solution,
         /// The folder of the graded workspace, if the upload has several.
         folder: Option<String>,
-        /// The folder of another workspace that the student may have meant.
-        rival_folder: Option<String>,
     },
     /// The upload is known to have no solution, for example because it is a write-up.
     NoSolution,
-    /// The upload may have a solution, but the grader cannot read it or cannot tell which it is.
+    /// The upload may have a solution, but the grader cannot read it.
     Unreadable(Rejection),
     /// The upload's files are missing, or the disk cannot read them.
     Unknown,
@@ -89,6 +94,10 @@ pub enum Contents {
 #[derive(Clone, Default)]
 pub struct LazyContents {
     pub contents: Arc<OnceLock<Contents>>,
+    /// The result of [`Submission::read_copies`].
+    pub copies: Arc<OnceLock<Vec<SolutionCopy>>>,
+    /// Those of the `copies` that could earn other points than the solution in `contents`.
+    pub other_copies: Arc<OnceLock<Vec<SolutionCopy>>>,
     /// The result of [`Submission::find_unused_code`].
     pub unused_code: Arc<OnceLock<Vec<String>>>,
     by_folder: Arc<Mutex<HashMap<String, LazyContents>>>,
@@ -123,22 +132,6 @@ impl Contents {
         match self {
             Contents::Solution { folder, .. } => folder.as_deref(),
             _ => None,
-        }
-    }
-
-    /// Returns the folders of the workspaces among which the instructor has to choose.
-    pub fn folders_in_doubt(&self) -> Vec<&String> {
-        match self {
-            Contents::Solution {
-                folder: Some(folder),
-                rival_folder: Some(rival),
-                ..
-            } => vec![folder, rival],
-            Contents::Unreadable(Rejection {
-                kind: RejectionKind::SeveralWorkspaces(folders),
-                ..
-            }) => folders.iter().collect(),
-            _ => Vec::new(),
         }
     }
 }
@@ -179,6 +172,8 @@ impl Submission {
             paths: Vec::new(),
             export_entry: None,
             commit: None,
+            history_error: None,
+            has_separate_archives: false,
             version: None,
             system,
             time: None,
@@ -188,6 +183,7 @@ impl Submission {
             is_inactive: false,
             missing_because: None,
             kept_contents: Contents::Unknown,
+            kept_copies: Vec::new(),
             attachments: Vec::new(),
             placeholder_for_student: None,
             identity: UploadIdentity::default(),
@@ -288,23 +284,65 @@ impl Submission {
         if self.is_handouts_archive() {
             return Contents::NoSolution;
         }
-        let result = match self.commit_to_extract() {
-            Some(commit) => commit.read_submission(lab, &self.workspace_rule),
-            None => self.workspace_rule.read_submission(&self.paths, lab),
-        };
-        match result {
+        match self.with_files(|paths| self.find_solution(paths, lab)) {
             Ok(Ok(found)) => Contents::Solution {
-                rival_folder: found.rival_folder,
                 solution: found.submission.solution,
                 folder: found.folder,
             },
             Ok(Err(rejection)) => match rejection.kind {
-                RejectionKind::NoLabFiles | RejectionKind::EarlierLab => Contents::NoSolution,
                 _ if self.paths.iter().all(|path| is_document(path)) => Contents::NoSolution,
+                RejectionKind::NoLabFiles | RejectionKind::EarlierLab
+                    if self.read_copies(lab).is_empty() =>
+                {
+                    Contents::NoSolution
+                }
                 _ => Contents::Unreadable(rejection),
             },
             Err(_) => Contents::Unknown,
         }
+    }
+
+    /// Finds the solution in `paths`. If the rules leave several workspaces, it takes the first,
+    /// because the review of the grade has the others tested.
+    fn find_solution(
+        &self,
+        paths: &[PathBuf],
+        lab: Lab,
+    ) -> Result<Result<FoundSolution, Rejection>> {
+        let mut rule = self.workspace_rule.clone();
+        match rule.read_submission(paths, lab)? {
+            Err(Rejection {
+                kind: RejectionKind::SeveralWorkspaces(folders),
+                ..
+            }) => {
+                rule.folder = folders.into_iter().next();
+                rule.read_submission(paths, lab)
+            }
+            result => Ok(result),
+        }
+    }
+
+    /// Returns every complete copy of the lab in the upload.
+    pub fn read_copies(&self, lab: Lab) -> Vec<SolutionCopy> {
+        if self.is_missing() || self.is_handouts_archive() {
+            return self.kept_copies.clone();
+        }
+        let copies = self.with_files(|paths| self.workspace_rule.list_copies(paths, lab));
+        // If the disk fails, the contents are unknown too, which the grader reports.
+        let mut copies = copies.unwrap_or_default();
+        copies.retain(|copy| !(self.has_separate_archives && copy.is_in_nested_archive()));
+        copies
+    }
+
+    /// Calls `read` with the paths of the upload's files. A commit is extracted for that call.
+    fn with_files<T>(&self, read: impl FnOnce(&[PathBuf]) -> Result<T>) -> Result<T> {
+        let Some(commit) = self.commit_to_extract() else {
+            return read(&self.paths);
+        };
+        let folder = tempfile::tempdir()?;
+        let path = folder.path().join("commit.tar");
+        fs::write(&path, commit.to_archive()?)?;
+        read(&[path])
     }
 
     /// Returns the names of the upload's files that may have a solution, but that the grader does
@@ -329,6 +367,16 @@ impl Submission {
         let unknown = self.paths.iter().filter(|path| !is_harmless(path));
         unknown.map(|path| file_name(path)).collect()
     }
+}
+
+/// Returns whether two solutions are equal apart from carriage returns, which git on Windows adds
+/// to a working tree.
+pub fn is_same_without_crlf(a: Option<&Solution>, b: Option<&Solution>) -> bool {
+    let without_crlf = |solution: Option<&Solution>| -> Vec<String> {
+        let files = solution.into_iter().flat_map(|solution| &solution.files);
+        files.map(|(_, text)| text.replace('\r', "")).collect()
+    };
+    without_crlf(a) == without_crlf(b)
 }
 
 /// Reads the source code in `paths`. Returns `None` if the grader would reject it.

@@ -10,10 +10,13 @@
 //! upload, a repeated upload and a write-up. The file to import must have the same grades. If the
 //! choice of attempts is broken on purpose, every grade that it lowers must be doubted.
 //!
+//! Each seed also plays an evening with [`incomplete_downloads`].
+//!
 //! `EVENINGS=10000` plays more of them, and `FIRST_EVENING=SEED` sets the first seed. Add
 //! `--release` for more than a few hundred.
 
 pub mod downloads;
+mod incomplete_downloads;
 mod instructor;
 pub mod world;
 
@@ -22,7 +25,7 @@ use super::{TestClass, format_log};
 use crate::grader_args::parse_options;
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::choice::sabotage;
-use crate::model::lms::COURSE_SYSTEMS;
+use crate::model::lms::{COURSE_SYSTEMS, CourseSystem};
 use crate::results::folder::ResultsFolder;
 use crate::results::test_setup::TestSetup;
 use clap::ValueEnum;
@@ -63,6 +66,8 @@ struct OutcomeCounts {
     answers: usize,
     /// The grades that a broken choice of attempts lowered, and that were withheld.
     caught_mistakes: usize,
+    /// The grades that were compared with those of a new results folder.
+    compared_with_new_folder: usize,
 }
 
 /// One simulated grading session, in which an instructor downloads, corrects and grades a class.
@@ -89,10 +94,9 @@ impl Drop for GradingSession<'_> {
     }
 }
 
-impl GradingSession<'_> {
-    fn simulate(seed: u64, counts: &mut OutcomeCounts) {
-        let mut rng = SmallRng::seed_from_u64(seed);
-        let system = &COURSE_SYSTEMS[seed as usize % COURSE_SYSTEMS.len()];
+impl<'a> GradingSession<'a> {
+    /// Invents a class and its rules.
+    fn new(seed: u64, counts: &'a mut OutcomeCounts, rng: &mut SmallRng) -> GradingSession<'a> {
         let class = TestClass::new("");
         let workspace = class.path("").display().to_string();
         let grader_args = [
@@ -107,13 +111,13 @@ impl GradingSession<'_> {
             seed,
             grader_args: grader_args.map(str::to_string).into(),
             class,
-            teams: Team::invent_class(system, &mut rng),
+            teams: Team::invent_class(course_system(seed), rng),
             counts,
             checked_questions: BTreeSet::new(),
         };
         let policy = Policy {
-            percent_per_day: *[10, 10, 5, 40].choose(&mut rng).unwrap(),
-            max_days: *[3, 3, 0, 5].choose(&mut rng).unwrap(),
+            percent_per_day: *[10, 10, 5, 40].choose(rng).unwrap(),
+            max_days: *[3, 3, 0, 5].choose(rng).unwrap(),
             rule: AttemptRule::value_variants()
                 .get(rng.random_range(0..6))
                 .copied(),
@@ -121,19 +125,31 @@ impl GradingSession<'_> {
         for team in &mut session.teams {
             team.policy = policy;
         }
-        let downloads = Downloader::new(system, &mut rng);
-        let mut instructor = Instructor::new(rng.random(), downloads.hides_upload_order());
+        session
+    }
 
-        let first_time = rng.random_range(0..120) * HOUR;
-        downloads.fetch_files(&session.class, &mut session.teams, first_time);
-        downloads.fetch_roster(&session.class, &mut session.teams, first_time);
+    /// Lists the class with all of its settings, and stores the results of all its solutions.
+    fn create_results_folder(&mut self) {
+        let policy = self.teams[0].policy;
         let percent = policy.percent_per_day.to_string();
         let days = policy.max_days.to_string();
         let mut args = vec!["--roster", "@roster.csv", "--list"];
         args.extend(["--late-percent", &percent, "--late-days", &days]);
         args.extend(["--due", DEADLINE, "--time-zone", "UTC"]);
-        session.run(&args);
-        session.store_test_results(session.teams.iter().flat_map(|team| &team.uploads));
+        self.run(&args);
+        self.store_test_results(self.teams.iter().flat_map(|team| &team.uploads));
+    }
+
+    fn simulate(seed: u64, counts: &'a mut OutcomeCounts) {
+        let mut rng = SmallRng::seed_from_u64(seed);
+        let mut session = GradingSession::new(seed, counts, &mut rng);
+        let downloads = Downloader::new(course_system(seed), &mut rng);
+        let mut instructor = Instructor::new(rng.random(), downloads.hides_upload_order());
+
+        let first_time = rng.random_range(0..120) * HOUR;
+        downloads.fetch_files(&session.class, &mut session.teams, first_time);
+        downloads.fetch_roster(&session.class, &mut session.teams, first_time);
+        session.create_results_folder();
         if rng.random_bool(0.5) {
             let output = session.grade();
             instructor.answer(&session.class, &mut session.teams, &output);
@@ -382,21 +398,31 @@ impl GradingSession<'_> {
     }
 }
 
+fn course_system(seed: u64) -> &'static CourseSystem {
+    &COURSE_SYSTEMS[seed as usize % COURSE_SYSTEMS.len()]
+}
+
 /// Returns the index of the grade in a `row` of the grade book. In Moodle's, a time follows it.
 fn grade_column(row: &[String]) -> usize {
     row.len() - 1 - usize::from(row[0].starts_with("Participant"))
 }
 
-#[test]
-fn every_run_ends_with_the_true_grades_or_with_a_question() {
+/// Plays an evening for each seed that the environment selects. Returns their number and outcomes.
+fn play_evenings(play: impl Fn(u64, &mut OutcomeCounts)) -> (u64, OutcomeCounts) {
     let read = |name, default| env::var(name).map_or(default, |text| text.parse().unwrap());
     let first_seed = read("FIRST_EVENING", 0);
     let count = read("EVENINGS", DEFAULT_SESSION_COUNT);
     let mut counts = OutcomeCounts::default();
     for seed in first_seed..first_seed + count {
-        GradingSession::simulate(seed, &mut counts);
+        play(seed, &mut counts);
     }
     println!("{count} evenings: {counts:?}");
+    (count, counts)
+}
+
+#[test]
+fn every_run_ends_with_the_true_grades_or_with_a_question() {
+    let (count, counts) = play_evenings(|seed, counts| GradingSession::simulate(seed, counts));
     // A program that always asked would never be wrong.
     if count >= DEFAULT_SESSION_COUNT {
         assert!(counts.questions * 4 < counts.grades, "{counts:?}");

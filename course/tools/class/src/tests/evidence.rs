@@ -277,7 +277,8 @@ fn uploads_to_ilias_with_different_names_have_no_order() {
 fn code_that_was_not_tested_gets_a_note_unless_the_grade_is_the_highest_possible() {
     for (other_file, points, has_note) in [
         ("raft_fixed.rs", 5, true),
-        ("resubmission/my_raft.rs", 5, true),
+        // This is a complete copy, so it is tested.
+        ("resubmission/my_raft.rs", 5, false),
         ("final.tar.xz", 5, true),
         ("raft_fixed.rs", 10, false),
         ("labrpc/src/server.rs", 5, false),

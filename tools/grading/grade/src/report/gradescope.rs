@@ -36,6 +36,8 @@ pub(super) struct Presentation {
     pub late_penalty: Option<LatePenalty>,
     /// Whether students see the hidden tests' results only after the due date.
     pub delays_hidden_results: bool,
+    /// The note about the copies of the lab that were not graded, which starts the feedback.
+    pub other_copies_note: Option<String>,
 }
 
 #[derive(Debug, PartialEq)]
@@ -76,12 +78,14 @@ pub fn write_results_file(
     result: &GradingResult,
     options: &Options,
     gradescope: &GradescopeOptions,
+    other_copies_note: Option<&str>,
 ) -> Result<()> {
     let metadata = Metadata::read(path);
     let presentation = Presentation {
         scale: gradescope_points_per_lab_point(&metadata, result, options),
         late_penalty: gradescope.late_penalty(&metadata)?,
         delays_hidden_results: options.hidden_feedback() == HiddenFeedback::AfterDueDate,
+        other_copies_note: other_copies_note.map(String::from),
     };
     Ok(fs::write(path, format_results_json(result, &presentation))?)
 }
@@ -151,6 +155,9 @@ pub(super) fn format_results_json(result: &GradingResult, presentation: &Present
         }
         None => format_score_table(result),
     };
+    if let Some(note) = &presentation.other_copies_note {
+        output = format!("{}\n\n{output}", harness::wrap_message(note));
+    }
     if scale != 1.0 {
         let points = scaled(1.0);
         output += &format!("Each of these points is worth {points} points on Gradescope.\n");

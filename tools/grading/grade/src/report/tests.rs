@@ -95,11 +95,16 @@ fn undecided_gate_test() -> TestProgress {
 }
 
 fn autolab_scores_line(result: &GradingResult) -> String {
-    result.to_autolab_json().lines().last().unwrap().to_string()
+    result
+        .to_autolab_json(None)
+        .lines()
+        .last()
+        .unwrap()
+        .to_string()
 }
 
 fn autolab_feedback(result: &GradingResult) -> Value {
-    serde_json::from_str(result.to_autolab_json().lines().next().unwrap()).unwrap()
+    serde_json::from_str(result.to_autolab_json(None).lines().next().unwrap()).unwrap()
 }
 
 fn gradescope_results(result: &GradingResult, scale: f64) -> Value {
@@ -107,6 +112,7 @@ fn gradescope_results(result: &GradingResult, scale: f64) -> Value {
         scale,
         late_penalty: None,
         delays_hidden_results: false,
+        other_copies_note: None,
     };
     serde_json::from_str(&format_results_json(result, &presentation)).unwrap()
 }
@@ -122,6 +128,7 @@ fn gradescope_deducts_for_lateness_and_can_delay_hidden_results() {
             percent: 50.0,
         }),
         delays_hidden_results: true,
+        other_copies_note: None,
     };
     let json: Value = serde_json::from_str(&format_results_json(&result, &presentation)).unwrap();
     assert_eq!(json["score"].as_f64(), Some(result.total_points()));
@@ -308,7 +315,7 @@ fn autolab_output_can_be_parsed_back() {
     scoreboard.tests.push(undecided_gate_test());
     let json = scoreboard
         .into_result(HUNT_PENALTY_POINTS)
-        .to_autolab_json();
+        .to_autolab_json(None);
 
     let parsed = GradingResult::parse(&format!("other output\n{json}\n")).unwrap();
     let scores: Vec<_> = parsed.tests.iter().map(|test| test.score).collect();

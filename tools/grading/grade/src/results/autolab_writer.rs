@@ -8,11 +8,14 @@ const RAW_OUTPUT_NOTE: &str = "Open Raw Output at the top of this page. It has t
 
 impl GradingResult {
     /// Returns two lines of JSON: Autolab's "semantic feedback", followed by the scores.
-    pub(crate) fn to_autolab_json(&self) -> String {
+    pub(crate) fn to_autolab_json(&self, other_copies_note: Option<&str>) -> String {
         let mut test_entries = Map::new();
         let mut scores = Map::new();
         // Autolab shows a stage of strings as a plain table. It shows no hint for a passed test.
         let mut notes = Map::new();
+        if let Some(note) = other_copies_note {
+            notes.insert("Copies of the lab".to_string(), note.into());
+        }
         notes.insert("Details".to_string(), RAW_OUTPUT_NOTE.into());
         for test in &self.tests {
             if let Some(note) = test.reason.as_ref().filter(|_| test.has_passed) {

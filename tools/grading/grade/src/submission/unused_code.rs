@@ -73,7 +73,8 @@ fn search(entries: &[Entry], used_files: &[Vec<u8>], lab: Lab, depth: usize) -> 
     names
 }
 
-fn may_be_solution(entry: &Entry, lab: Lab) -> bool {
+/// Returns whether `entry` may be the student's work on `lab`, judging by its path.
+pub(super) fn may_be_solution(entry: &Entry, lab: Lab) -> bool {
     let mut names = entry.path.iter().filter_map(|name| name.to_str());
     let is_unrelated = |name| PROVIDED_NAMES.contains(&name) || lab == Lab::Two && name == "kvraft";
     let is_for_later_lab = STUDENT_FILES

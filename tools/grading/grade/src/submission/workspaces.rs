@@ -33,10 +33,7 @@ pub(super) struct Workspace {
 impl Workspace {
     /// Returns the folder's name for messages and for `--solution-folder`.
     pub fn name(&self) -> String {
-        match self.depth() {
-            0 => ".".to_string(),
-            _ => self.root.display().to_string(),
-        }
+        describe_root(&self.root)
     }
 
     fn depth(&self) -> usize {
@@ -51,9 +48,36 @@ impl Workspace {
     }
 }
 
-/// Returns the top folder of each copy of the lab among `entries`, except for build output. Files
-/// without their usual folders make up a copy only if no file has its usual path.
-pub(super) fn find_roots(entries: &[&Entry], lab: Lab) -> BTreeSet<PathBuf> {
+/// Returns the name of the workspace at `root`.
+pub(super) fn describe_root(root: &Path) -> String {
+    if root.as_os_str().is_empty() {
+        ".".to_string()
+    } else {
+        root.display().to_string()
+    }
+}
+
+/// The top folders of the copies of the lab in a submission.
+pub(super) struct Roots {
+    /// Those with a file at its usual path, such as `raft/src/raft.rs`.
+    pub usual: BTreeSet<PathBuf>,
+    /// Those with a file that lacks its usual folders.
+    pub flattened: BTreeSet<PathBuf>,
+}
+
+impl Roots {
+    /// Returns the roots among which the rules choose.
+    pub fn into_candidates(self) -> BTreeSet<PathBuf> {
+        if self.usual.is_empty() {
+            self.flattened
+        } else {
+            self.usual
+        }
+    }
+}
+
+/// Returns the top folder of each copy of the lab among `entries`, except for build output.
+pub(super) fn find_roots(entries: &[&Entry], lab: Lab) -> Roots {
     let mut usual = BTreeSet::new();
     let mut flattened = BTreeSet::new();
     for entry in entries {
@@ -69,7 +93,7 @@ pub(super) fn find_roots(entries: &[&Entry], lab: Lab) -> BTreeSet<PathBuf> {
             flattened.insert(root_of(entry, file));
         }
     }
-    if usual.is_empty() { flattened } else { usual }
+    Roots { usual, flattened }
 }
 
 /// Returns the folder of `entry`, without those folders of the usual path of `file` that it has.
@@ -114,19 +138,6 @@ impl WorkspaceRule {
             let root = case_insensitive_key(root);
             !format!("/{root}/").contains(&format!("/{folder}/"))
         })
-    }
-
-    /// Returns the folder of another solution that would be graded if depth did not count. Depth
-    /// comes before the name, so that a submission keeps the files that earlier releases graded.
-    pub(super) fn find_rival(
-        &self,
-        workspaces: &[Workspace],
-        chosen: &Workspace,
-        lab: Lab,
-    ) -> Option<String> {
-        let rival = self.choose(workspaces, None, lab).ok()?;
-        let has_other_work = rival.has_own_work && rival.solution != chosen.solution;
-        (has_other_work && !rival.is_backup_of(chosen)).then(|| rival.name())
     }
 
     /// Chooses the workspace to grade. `outermost` is the solution that consists of the least

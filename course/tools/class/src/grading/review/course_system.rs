@@ -138,12 +138,17 @@ impl GradeReview<'_> {
         let described = attempts
             .iter()
             .find(|one| one.submission.timestamp() == time);
-        let results = match described.or(attempts.first()) {
-            Some(other) if other.decision != Decision::Counts && attempts.len() > 1 => {
+        let described = described.or(attempts.first());
+        // The autograder does not know which folder the instructor has selected.
+        let other_copy = described.and_then(|one| one.without_selection.as_deref());
+        let other_upload =
+            described.filter(|one| one.decision != Decision::Counts && attempts.len() > 1);
+        let results = match other_copy.or(other_upload) {
+            Some(other) => {
                 let solution = other.solution(self.lab);
                 solution.and_then(|one| self.stored.read(one)?.scores)
             }
-            _ => self.grade.test_results.clone(),
+            None => self.grade.test_results.clone(),
         };
         let has_score = |name: &str| export.score(self.record.student, name).is_some();
         Some(results.map_or(0.0, |results| points_for_shared_tests(&results, has_score)))

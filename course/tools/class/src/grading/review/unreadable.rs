@@ -3,7 +3,7 @@
 use super::GradeReview;
 use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::AttemptRule;
-use crate::ledger::doubt::{Doubt, Reading};
+use crate::ledger::doubt::Doubt;
 use crate::model::submission::Contents;
 
 impl GradeReview<'_> {
@@ -11,12 +11,10 @@ impl GradeReview<'_> {
         let Some(graded) = self.record.graded_attempt() else {
             return Ok(());
         };
-        self.check_folder_is_known(graded)?;
         for other in &self.record.attempts {
             if self.would_replace(other, graded)
                 && let Contents::Unreadable(rejection) = other.contents(self.lab)
             {
-                self.check_folder_is_known(other)?;
                 let fact = format!(
                     "{} is newer than {}, but cannot be read. {}",
                     other.file, graded.file, rejection.message
@@ -28,9 +26,7 @@ impl GradeReview<'_> {
                 );
             }
         }
-        self.list_rivals()
-            .into_iter()
-            .try_for_each(|other| self.check_folder_is_known(other))
+        Ok(())
     }
 
     /// Returns whether `other` is newer than `graded`, and might count if it had a solution.
@@ -51,27 +47,5 @@ impl GradeReview<'_> {
             _ => true,
         };
         is_eligible && !was_passed_over && is_allowed_by_rule
-    }
-
-    fn check_folder_is_known(&self, attempt: &Attempt) -> Result<(), Doubt> {
-        let folders = attempt.contents(self.lab).folders_in_doubt();
-        if folders.is_empty() {
-            return Ok(());
-        }
-        let fact = format!(
-            "{} has several workspaces with different solutions",
-            attempt.file
-        );
-        let choose = |folder| {
-            self.reading(&format!("the one in {folder:?} counts"))
-                .with_cell("folder", folder)
-        };
-        let mut readings = Vec::from_iter(folders.into_iter().map(choose));
-        // The student's other uploads may need the folder that is already named.
-        if self.record.corrections.folder.is_some() {
-            readings.push(Reading::discarding(attempt));
-        }
-        let advice = "To decide for the whole class, pass --solution-folder NAME after `--`.";
-        Err(Doubt::new(fact, readings).with_advice(advice))
     }
 }

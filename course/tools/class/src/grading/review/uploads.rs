@@ -54,14 +54,26 @@ impl GradeReview<'_> {
     }
 
     /// Returns the other uploads that could earn more, and that no rule or correction excludes.
-    pub(super) fn list_rivals(&self) -> Vec<&Attempt> {
-        let mut rivals = Vec::from_iter(&self.record.attempts);
-        rivals.retain(|other| {
+    pub(super) fn list_eligible_attempts(&self) -> Vec<&Attempt> {
+        let mut attempts = Vec::from_iter(&self.record.attempts);
+        attempts.retain(|other| {
             !is_withdrawn(other) && self.could_beat(other, self.unadjusted_points())
         });
         if let Some(graded) = self.record.graded_attempt() {
-            rivals.retain(|other| {
+            attempts.retain(|other| {
                 other.upload_id != graded.upload_id && !self.is_ruled_out(other, graded)
+            });
+        }
+        attempts
+    }
+
+    /// Returns the eligible uploads, without those that repeat another's solution. The ledger has
+    /// already decided how late such a solution is.
+    fn list_rivals(&self) -> Vec<&Attempt> {
+        let mut rivals = self.list_eligible_attempts();
+        if let Some(graded) = self.record.graded_attempt() {
+            rivals.retain(|other| {
+                !other.has_same_code(graded, self.lab) && self.find_original(other).is_none()
             });
         }
         rivals
@@ -77,12 +89,16 @@ impl GradeReview<'_> {
         if self.could_beat(graded, self.unadjusted_points()) {
             attempts.push(graded);
         }
-        let names = Vec::from_iter(
-            attempts
-                .iter()
-                .flat_map(|one| one.unused_code(self.lab))
-                .cloned(),
-        );
+        let mut names = Vec::new();
+        for attempt in attempts {
+            // A complete copy is tested or asked about.
+            let is_in_copy = |name: &String| {
+                let mut copies = attempt.copies(self.lab).iter();
+                copies.any(|copy| copy.file_names.contains(name))
+            };
+            let unused = attempt.unused_code(self.lab).iter();
+            names.extend(unused.filter(|name| !is_in_copy(name)).cloned());
+        }
         (!names.is_empty() && graded.has_solution(self.lab))
             .then(|| format!("some code was not tested ({})", abbreviate_names(&names)))
     }
@@ -135,6 +151,7 @@ impl GradeReview<'_> {
             if let Some(graded) = graded.filter(|one| one.upload_id == other.upload_id) {
                 if let own @ Lateness::Days(own_days) = graded.late_finding.lateness
                     && let theirs @ Lateness::Days(their_days) = other.late_finding.lateness
+                    && own_days > their_days
                 {
                     let fact = format!(
                         "the team's upload is {own} for this student, but {theirs} for {name}"
@@ -164,16 +181,12 @@ impl GradeReview<'_> {
         Ok(())
     }
 
-    fn find_test_points(&self, attempt: &Attempt) -> Option<f64> {
+    pub(super) fn find_test_points(&self, attempt: &Attempt) -> Option<f64> {
         let results = self.stored.read(attempt.solution(self.lab)?)?;
         Some(results.scores?.total_points())
     }
 
     fn is_ruled_out(&self, other: &Attempt, graded: &Attempt) -> bool {
-        // The ledger has already decided how late this solution is.
-        if other.has_same_code(graded, self.lab) || self.find_original(other).is_some() {
-            return true;
-        }
         match (choice_line(graded), choice_line(other)) {
             (None, None) => self.is_ruled_out_by_rule(other, graded),
             (graded_line, other_line) => graded_line > other_line,

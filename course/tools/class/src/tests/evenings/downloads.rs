@@ -31,6 +31,15 @@ impl Downloader {
         }
     }
 
+    /// Returns a downloader that gets all attempts if it can, and starts with an empty folder.
+    pub fn thorough(system: &'static CourseSystem, rng: &mut SmallRng) -> Downloader {
+        Downloader {
+            has_all_attempts: true,
+            unpacks_over_previous_download: false,
+            ..Downloader::new(system, rng)
+        }
+    }
+
     /// Returns whether the export can have several uploads of a student in an unknown order.
     pub fn hides_upload_order(&self) -> bool {
         *self.system == lms::MOODLE && self.has_all_attempts
