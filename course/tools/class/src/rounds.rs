@@ -217,29 +217,25 @@ impl<'a> TestRounds<'a> {
 /// or the commit of an upload without a solution are put in `scratch_dir`.
 fn prepare_input(attempt: &Attempt, lab: Lab, scratch_dir: PathBuf) -> Result<JobInput> {
     let upload = &attempt.submission;
-    let solution = attempt.solution(lab);
-    // Students with the same solution share the grader's output, so it must not name a workspace.
-    let is_graded_whole = !upload.is_missing()
-        && attempt.contents(lab).graded_folder().is_none()
-        && (solution.is_none() || attempt.copies(lab).len() < 2);
-    Ok(
-        match (upload.commit_to_extract(), &upload.paths[..], solution) {
-            (None, [path], _) if is_graded_whole => JobInput::Path(path.clone()),
-            (_, _, Some(solution)) => JobInput::Solution(solution.clone()),
-            (Some(commit), _, None) => {
-                let path = scratch_dir.join("commit.tar");
-                write_atomically(&path, commit.to_archive()?)?;
-                JobInput::Path(path)
+    // Students with the same solution share the grader's output, so it must not describe an upload.
+    if let Some(solution) = attempt.solution(lab) {
+        return Ok(JobInput::Solution(solution.clone()));
+    }
+    Ok(match (upload.commit_to_extract(), &upload.paths[..]) {
+        (None, [path]) if !upload.is_missing() => JobInput::Path(path.clone()),
+        (Some(commit), _) => {
+            let path = scratch_dir.join("commit.tar");
+            write_atomically(&path, commit.to_archive()?)?;
+            JobInput::Path(path)
+        }
+        (None, paths) => {
+            fs::create_dir_all(&scratch_dir)?;
+            for path in paths.iter().filter(|path| path.is_file()) {
+                fs::copy(path, scratch_dir.join(file_name(path)))?;
             }
-            (None, paths, None) => {
-                fs::create_dir_all(&scratch_dir)?;
-                for path in paths.iter().filter(|path| path.is_file()) {
-                    fs::copy(path, scratch_dir.join(file_name(path)))?;
-                }
-                JobInput::Path(scratch_dir)
-            }
-        },
-    )
+            JobInput::Path(scratch_dir)
+        }
+    })
 }
 
 fn describe_tested(record: &StudentRecord, attempt: &Attempt, lab: Lab) -> String {

@@ -11,7 +11,7 @@ use crate::ledger::attempt::Attempt;
 use crate::ledger::attempt_rule::{AttemptRule, is_more};
 use crate::ledger::recorded_lateness::read_stated_lateness;
 use crate::ledger::records::StudentRecord;
-use crate::model::lateness::{LatePolicy, Lateness, StatedLateness};
+use crate::model::lateness::{LatePolicy, StatedLateness};
 use crate::model::stable_hash::hash_test_run;
 use grade::lab::Lab;
 use serde::{Deserialize, Serialize};
@@ -72,9 +72,6 @@ struct GradeBasis {
     solution_hash: Option<u64>,
     /// How many days late the roster counted the student's last upload.
     stated_days_late: Option<u32>,
-    /// Whether the run did not know how late the graded upload was.
-    #[serde(default)]
-    is_lateness_unknown: bool,
 }
 
 impl GivenGrade {
@@ -275,8 +272,9 @@ impl GivenGrades<'_> {
         };
         let new = self.describe_basis(record);
         let changed = Vec::from_iter(new.corrections.symmetric_difference(&old.corrections));
-        let lacked_facts = previous.has_assumption || old.is_lateness_unknown;
-        let has_learned_facts = lacked_facts && !record.has_assumption && !new.is_lateness_unknown;
+        let mut snapshot_serials = record.attempts.iter().flat_map(|one| &one.snapshot_serials);
+        let has_learned_facts = previous.has_assumption && !record.has_assumption
+            || snapshot_serials.any(|&serial| Some(serial) == old.graded_serial);
         let is_explained = if has_learned_facts || changed.iter().any(|one| one.upload.is_some()) {
             true
         } else if changed.iter().any(|one| one.column == Column::Extension) {
@@ -314,8 +312,6 @@ impl GivenGrades<'_> {
             stated_days_late: self
                 .stated_lateness(record.student)
                 .map(|stated| stated.days),
-            is_lateness_unknown: graded
-                .is_some_and(|one| !matches!(one.late_finding.lateness, Lateness::Days(_))),
         }
     }
 }

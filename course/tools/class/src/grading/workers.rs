@@ -26,9 +26,8 @@ pub struct GradingJob {
 
 /// What the grader reads.
 pub enum JobInput {
-    /// An archive or a folder.
+    /// An archive or a folder without a usable solution, in which the grader finds the fault.
     Path(PathBuf),
-    /// A solution that is not in a single file or folder, such as that of an earlier commit.
     Solution(Solution),
 }
 

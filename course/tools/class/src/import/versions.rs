@@ -90,6 +90,7 @@ fn split_commits(unsplit: &Submission, lab: Lab) -> Result<Option<Vec<Submission
         uploads.push(Submission {
             time: SubmissionTime::new(Some(commit.time), "the commit's time"),
             version: Some(commit.hash.chars().take(SHORT_HASH_DIGITS).collect()),
+            may_predate_time: commit.is_shallow_boundary || commit.author_time < commit.time,
             commit: Some(commit),
             ..unsplit.clone()
         });

@@ -20,6 +20,8 @@ pub struct Attempt {
     pub lazy_contents: LazyContents,
     /// If a folder was selected, the attempt as it is with the copy that the grader's rules pick.
     pub without_selection: Option<Box<Attempt>>,
+    /// The serial numbers under which earlier runs saw this upload without its history.
+    pub snapshot_serials: Vec<u32>,
     /// The upload's name in the ledger.
     pub file: String,
     /// The evidence that this student made the upload.

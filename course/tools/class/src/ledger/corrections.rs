@@ -500,8 +500,8 @@ fn find_uploads(
     let versions = known.clone();
     known.retain(|&id| !versions.iter().any(|&other| is_replaced_by(id, other)));
     Ok(MatchingUploads {
-        existing_when_written: data.snapshots.replace_with_commits(&known),
-        arrived_later: data.snapshots.replace_with_commits(&later),
+        existing_when_written: data.snapshots.replace_with_versions(&known),
+        arrived_later: data.snapshots.replace_with_versions(&later),
         written_after_run,
     })
 }

@@ -148,6 +148,8 @@ struct UploadRecord {
     sequence: i64,
     /// Seconds since the Unix epoch.
     time: Option<i64>,
+    #[serde(default)]
+    may_predate_time: bool,
     late_mark: Option<LatenessFinding>,
     is_inactive: bool,
 }
@@ -168,6 +170,7 @@ impl UploadRecord {
             section: upload.section.clone(),
             sequence: upload.sequence,
             time: upload.timestamp().map(Timestamp::as_second),
+            may_predate_time: upload.may_predate_time,
             late_mark: upload.late_mark.clone(),
             is_inactive: upload.is_inactive,
         }
@@ -184,6 +187,7 @@ impl UploadRecord {
             export_entry: Some(folder.join(&self.entry)),
             version: self.version.clone(),
             time: SubmissionTime::new(time, "time in an earlier download"),
+            may_predate_time: self.may_predate_time,
             late_mark: self.late_mark.clone(),
             sequence: self.sequence,
             section: self.section.clone(),

@@ -124,10 +124,10 @@ impl LatenessFinder<'_> {
     ) -> Vec<usize> {
         let name = &self.data.class.members[self.student].name;
         if let Some(serials) = seen.targets.get(name) {
-            let uploads = self.data.submissions;
-            let ids = indexes_where(uploads, |upload| serials.contains(&upload.identity.serial));
-            let ids = self.data.snapshots.replace_with_commits(&ids);
-            return indexes_where(attempts, |attempt| ids.contains(&attempt.upload_id));
+            return indexes_where(attempts, |attempt| {
+                let mut own = attempt.snapshot_serials.iter();
+                serials.contains(&attempt.serial()) || own.any(|serial| serials.contains(serial))
+            });
         }
         let written_after_run = seen.written_after_run(attempts.iter().map(|one| &one.submission));
         let known = indexes_where(attempts, |attempt| {
@@ -221,6 +221,10 @@ impl LatenessFinder<'_> {
     ) -> LatenessFinding {
         let policy = self.data.policy;
         let days = policy.days_late(time.timestamp, deadline);
+        if days > 0 && upload.is_missing() && upload.may_predate_time {
+            let source = "in an earlier download, the solution may have been older than its commit";
+            return LatenessFinding::new(Lateness::Unknown, source);
+        }
         if let Some(commit) = upload.commit.as_ref().filter(|_| days > 0) {
             if commit.is_shallow_boundary {
                 let source = "the clone is shallow, so the solution may be older than this commit";

@@ -349,6 +349,7 @@ impl LedgerBuilder<'_> {
             upload_id: id,
             submission: seen,
             without_selection: None,
+            snapshot_serials: self.data.snapshots.list_serials(id, self.data.submissions),
             lazy_contents: self.data.contents[id].clone(),
             file: submission.display_path(self.data.folder),
             claim: claim.clone(),

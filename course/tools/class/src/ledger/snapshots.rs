@@ -1,21 +1,24 @@
-//! Recognizes a repository that an earlier run saw without its full history.
+//! Recognizes work that an earlier run saw without its history.
 //!
-//! A ZIP download or a shallow clone is a *snapshot*: it shows a solution, but not when that was
-//! first committed. Once a later download has the history, the snapshot is no upload of its own.
-//! The commit with the same solution takes its place, and inherits the corrections about it.
+//! A ZIP download of a repository is a *snapshot*: it shows a solution, but not when that was first
+//! submitted. So is a shallow clone, or a folder of versions without the file that lists them. Once
+//! a later download has the history, the snapshot is no upload of its own. The version with the same
+//! solution takes its place, and inherits the corrections about it.
 
 use crate::import::matching::AuthorClaim;
+use crate::model::indexes_where;
 use crate::model::lms;
 use crate::model::submission::{LazyContents, Submission, is_same_without_crlf};
 use grade::lab::Lab;
+use handin::Solution;
 use std::collections::BTreeMap;
 
-/// The commit that each snapshot turned out to be. Both are indexes among the class's uploads.
+/// The version that each snapshot turned out to be. Both are indexes among the class's uploads.
 #[derive(Default)]
 pub struct Snapshots(BTreeMap<usize, usize>);
 
 impl Snapshots {
-    /// Looks for each missing upload in the history of its author's repository. `contents` and
+    /// Looks for each missing upload in the history that the download has now. `contents` and
     /// `claims` have an element for each of the `uploads`.
     pub fn find(
         uploads: &[Submission],
@@ -23,42 +26,34 @@ impl Snapshots {
         claims: &[Vec<AuthorClaim>],
         lab: Lab,
     ) -> Snapshots {
-        let authors = |id: usize| {
-            let certain = claims[id].iter().filter(|claim| claim.is_certain);
-            Vec::from_iter(certain.map(|claim| claim.student))
+        let search = HistorySearch {
+            uploads,
+            contents,
+            claims,
+            lab,
         };
-        let mut commits = BTreeMap::new();
-        for (snapshot_id, snapshot) in uploads.iter().enumerate() {
-            if snapshot.kept_contents.solution().is_none() {
-                continue;
-            }
-            let is_match = |&id: &usize| {
-                let upload = &uploads[id];
-                let has_same_authors =
-                    !authors(id).is_empty() && authors(id) == authors(snapshot_id);
-                upload.commit.is_some()
-                    && (upload.has_same_repository(snapshot) || has_same_authors)
-                    && has_every_fact_of(upload, snapshot)
-                    && has_code_of(upload, &contents[id], snapshot, lab)
-            };
-            // Each repository's commits are listed oldest first.
-            if let Some(commit_id) = (0..uploads.len()).rfind(is_match) {
-                commits.insert(snapshot_id, commit_id);
-            }
-        }
-        Snapshots(commits)
+        let missing = indexes_where(uploads, Submission::is_missing).into_iter();
+        let found = missing.filter_map(|id| Some((id, search.find_version(id)?)));
+        Snapshots(found.collect())
     }
 
     pub fn contains(&self, id: usize) -> bool {
         self.0.contains_key(&id)
     }
 
-    /// Returns the uploads with these `ids`, with each snapshot replaced by its commit.
-    pub fn replace_with_commits(&self, ids: &[usize]) -> Vec<usize> {
+    /// Returns the uploads with these `ids`, with each snapshot replaced by its version.
+    pub fn replace_with_versions(&self, ids: &[usize]) -> Vec<usize> {
         let mut replaced = Vec::from_iter(ids.iter().map(|id| *self.0.get(id).unwrap_or(id)));
         replaced.sort();
         replaced.dedup();
         replaced
+    }
+
+    /// Returns the serial numbers of the snapshots that turned out to be upload `id`.
+    pub fn list_serials(&self, id: usize, uploads: &[Submission]) -> Vec<u32> {
+        let matches = self.0.iter().filter(|&(_, &version_id)| version_id == id);
+        let snapshots = matches.map(|(&snapshot_id, _)| &uploads[snapshot_id]);
+        snapshots.map(|snapshot| snapshot.identity.serial).collect()
     }
 
     /// Returns the first run by which upload `id` is known to have existed. A commit existed as soon
@@ -66,12 +61,12 @@ impl Snapshots {
     pub fn first_run(&self, id: usize, uploads: &[Submission]) -> u32 {
         let upload = &uploads[id];
         let mut first_run = upload.identity.first_run;
-        for (&snapshot_id, &commit_id) in &self.0 {
-            let shown = &uploads[commit_id];
+        for (&snapshot_id, &version_id) in &self.0 {
+            let shown = &uploads[version_id];
             let commits = shown.commit.as_ref().zip(upload.commit.as_ref());
             let is_ancestor = shown.has_same_repository(upload)
                 && commits.is_some_and(|(shown, commit)| shown.descends_from(commit));
-            if commit_id == id || is_ancestor {
+            if version_id == id || is_ancestor {
                 first_run = first_run.min(uploads[snapshot_id].identity.first_run);
             }
         }
@@ -79,27 +74,69 @@ impl Snapshots {
     }
 }
 
-/// Returns whether `commit` tells everything about its lateness that `snapshot` does. If not, the
-/// snapshot remains as evidence, as does a punctual commit that was rebased later.
-fn has_every_fact_of(commit: &Submission, snapshot: &Submission) -> bool {
-    let is_not_later = snapshot.time.is_none() || commit.timestamp() <= snapshot.timestamp();
-    let has_same_mark = snapshot.late_mark.is_none()
-        || snapshot.late_mark == commit.late_mark && commit.has_same_repository(snapshot);
-    lms::SYSTEMS_WITH_CLONES.contains(&snapshot.system) && is_not_later && has_same_mark
+struct HistorySearch<'a> {
+    uploads: &'a [Submission],
+    contents: &'a [LazyContents],
+    claims: &'a [Vec<AuthorClaim>],
+    lab: Lab,
 }
 
-/// Returns whether `commit`, which has these `contents`, has all the solutions of `snapshot`.
-fn has_code_of(
-    commit: &Submission,
-    contents: &LazyContents,
-    snapshot: &Submission,
-    lab: Lab,
-) -> bool {
-    let solution = contents.contents.get_or_init(|| commit.read_contents(lab));
-    is_same_without_crlf(solution.solution(), snapshot.kept_contents.solution())
-        && snapshot.kept_copies.iter().all(|kept| {
-            let copies = contents.copies.get_or_init(|| commit.read_copies(lab));
-            let mut solutions = copies.iter().map(|copy| Some(&copy.solution));
-            solutions.any(|solution| is_same_without_crlf(solution, Some(&kept.solution)))
+impl HistorySearch<'_> {
+    /// Returns the version that has the solution of a missing upload. Returns `None` unless the
+    /// history also has every other copy of the lab that was in that upload.
+    fn find_version(&self, snapshot_id: usize) -> Option<usize> {
+        let snapshot = &self.uploads[snapshot_id];
+        let solution = snapshot.kept_contents.solution()?;
+        // A history is listed oldest first.
+        let mut history = Vec::from_iter((0..self.uploads.len()).rev());
+        history.retain(|&id| {
+            self.is_in_history_of(id, snapshot_id) && has_every_fact_of(&self.uploads[id], snapshot)
+        });
+        let mut copies = snapshot.kept_copies.iter();
+        if !copies.all(|copy| history.iter().any(|&id| self.has_copy(id, &copy.solution))) {
+            return None;
+        }
+        history.into_iter().find(|&id| {
+            let read = || self.uploads[id].read_contents(self.lab);
+            let contents = self.contents[id].contents.get_or_init(read);
+            is_same_without_crlf(contents.solution(), Some(solution))
         })
+    }
+
+    /// Returns whether upload `id` is a commit by the snapshot's authors, or a version in the folder
+    /// where the snapshot was.
+    fn is_in_history_of(&self, id: usize, snapshot_id: usize) -> bool {
+        let upload = &self.uploads[id];
+        let snapshot = &self.uploads[snapshot_id];
+        if upload.commit.is_some() {
+            let authors = self.list_authors(id);
+            upload.has_same_repository(snapshot)
+                || !authors.is_empty() && authors == self.list_authors(snapshot_id)
+        } else {
+            !upload.is_missing()
+                && upload.time.is_some()
+                && upload.main_path().starts_with(snapshot.main_path())
+        }
+    }
+
+    fn list_authors(&self, id: usize) -> Vec<usize> {
+        let certain = self.claims[id].iter().filter(|claim| claim.is_certain);
+        certain.map(|claim| claim.student).collect()
+    }
+
+    fn has_copy(&self, id: usize, solution: &Solution) -> bool {
+        let read = || self.uploads[id].read_copies(self.lab);
+        let mut copies = self.contents[id].copies.get_or_init(read).iter();
+        copies.any(|copy| is_same_without_crlf(Some(&copy.solution), Some(solution)))
+    }
+}
+
+/// Returns whether `version` tells everything about its lateness that `snapshot` does. If not, the
+/// snapshot remains as evidence, as does a punctual commit that was rebased later.
+fn has_every_fact_of(version: &Submission, snapshot: &Submission) -> bool {
+    // A course system has its own record of each upload.
+    let is_plain_folder = lms::SYSTEMS_WITH_CLONES.contains(&snapshot.system);
+    let is_not_later = snapshot.time.is_none() || version.timestamp() <= snapshot.timestamp();
+    // A commit's time outweighs the absence of a late mark, but not the mark itself.
+    is_plain_folder && is_not_later && !snapshot.is_marked_late()
 }

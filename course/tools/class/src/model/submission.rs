@@ -48,6 +48,8 @@ pub struct Submission {
     pub version: Option<String>,
     pub system: &'static CourseSystem,
     pub time: Option<SubmissionTime>,
+    /// Whether the solution may be older than `time`, as in a shallow clone or a rebased commit.
+    pub may_predate_time: bool,
     /// Whether the upload is late, judging only by how the course system or the instructor named
     /// its file or folder.
     pub late_mark: Option<LatenessFinding>,
@@ -177,6 +179,7 @@ impl Submission {
             version: None,
             system,
             time: None,
+            may_predate_time: false,
             late_mark: None,
             sequence: 0,
             section: String::new(),

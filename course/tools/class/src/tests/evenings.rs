@@ -96,7 +96,12 @@ impl Drop for GradingSession<'_> {
 
 impl<'a> GradingSession<'a> {
     /// Invents a class and its rules.
-    fn new(seed: u64, counts: &'a mut OutcomeCounts, rng: &mut SmallRng) -> GradingSession<'a> {
+    fn new(
+        seed: u64,
+        system: &CourseSystem,
+        counts: &'a mut OutcomeCounts,
+        rng: &mut SmallRng,
+    ) -> GradingSession<'a> {
         let class = TestClass::new("");
         let workspace = class.path("").display().to_string();
         let grader_args = [
@@ -111,7 +116,7 @@ impl<'a> GradingSession<'a> {
             seed,
             grader_args: grader_args.map(str::to_string).into(),
             class,
-            teams: Team::invent_class(course_system(seed), rng),
+            teams: Team::invent_class(system, rng),
             counts,
             checked_questions: BTreeSet::new(),
         };
@@ -142,8 +147,9 @@ impl<'a> GradingSession<'a> {
 
     fn simulate(seed: u64, counts: &'a mut OutcomeCounts) {
         let mut rng = SmallRng::seed_from_u64(seed);
-        let mut session = GradingSession::new(seed, counts, &mut rng);
-        let downloads = Downloader::new(course_system(seed), &mut rng);
+        let system = course_system(seed);
+        let mut session = GradingSession::new(seed, system, counts, &mut rng);
+        let downloads = Downloader::new(system, &mut rng);
         let mut instructor = Instructor::new(rng.random(), downloads.hides_upload_order());
 
         let first_time = rng.random_range(0..120) * HOUR;

@@ -132,3 +132,32 @@ fn a_snapshot_that_the_history_lacks_is_not_assumed_to_be_on_time() {
     create_git_history(&class.path("handins/abell"), &COMMITS[..1]);
     class.run_expecting_question(&[], "1 day late, then Anna Bell gets 9");
 }
+
+#[test]
+fn a_replaced_shallow_clone_still_has_no_time_for_its_solution() {
+    let class = class_with_remote();
+    let clone_last_commit = || {
+        git(
+            &class,
+            "",
+            "clone --no-local --depth 1 remote handins/abell",
+        )
+    };
+    clone_last_commit();
+    class.run_expecting_question(&LATE_RULE_ARGS, "the clone is shallow");
+    git(&class, "remote", "commit --allow-empty -m Later");
+    fs::remove_dir_all(class.path("handins")).unwrap();
+    clone_last_commit();
+    class.run_expecting_question(&[], "the code is on time, then Anna Bell gets 10");
+}
+
+#[test]
+fn a_commit_replaces_an_archive_that_was_on_time_only_for_lack_of_a_mark() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    fs::create_dir_all(class.path("handins/late")).unwrap();
+    class.submit_solution("abell.tar", 10);
+    class.run_expecting_points(&LATE_RULE_ARGS, &["10", ""]);
+    fs::remove_file(class.path("handins/abell.tar")).unwrap();
+    create_git_history(&class.path("handins/abell"), &COMMITS);
+    class.run_expecting_points(&[], &["9", ""]);
+}

@@ -7,7 +7,10 @@
 use super::downloads::Downloader;
 use super::world::{HOUR, Team};
 use super::{GradingSession, OutcomeCounts, course_system, play_evenings};
+use crate::model::lms::{self, CourseSystem};
 use crate::model::submission::{file_name, list_folder};
+use crate::tables::reader::Row;
+use crate::tests::{FILE_COLUMN, STUDENT_COLUMN};
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 use std::fs;
@@ -16,13 +19,18 @@ use std::path::Path;
 impl<'a> GradingSession<'a> {
     fn simulate_incomplete_downloads(seed: u64, counts: &'a mut OutcomeCounts) {
         let mut rng = SmallRng::seed_from_u64(seed);
-        let mut session = GradingSession::new(seed, counts, &mut rng);
-        let downloads = Downloader::thorough(course_system(seed), &mut rng);
+        // Repositories can lack the most, so they get half of the evenings.
+        let system = match seed % 2 {
+            0 => &lms::GITHUB_CLASSROOM,
+            _ => course_system(seed / 2),
+        };
+        let mut session = GradingSession::new(seed, system, counts, &mut rng);
+        let downloads = Downloader::thorough(system, &mut rng);
         let last_time = rng.random_range(60..240) * HOUR;
         let mut time = rng.random_range(0..60) * HOUR;
         for evening in 0..rng.random_range(1..=2) {
             session.download(&downloads, time);
-            session.remove_facts(rng.random());
+            session.remove_facts(system, rng.random());
             if evening == 0 {
                 session.create_results_folder();
                 session.correct_students(time, last_time, &mut rng);
@@ -45,9 +53,9 @@ impl<'a> GradingSession<'a> {
 
     /// Removes what the download says about the uploads' times. `keeps_outline` chooses the milder
     /// of two ways, such as a shallow clone instead of a ZIP download.
-    fn remove_facts(&self, keeps_outline: bool) {
+    fn remove_facts(&self, system: &CourseSystem, keeps_outline: bool) {
         let handins = self.class.path("handins");
-        match course_system(self.seed).name {
+        match system.name {
             "Autolab" | "Moodle" => self.write_roster_without_times(),
             "Blackboard" => {
                 let mut receipts = list_folder(&handins).unwrap();
@@ -95,14 +103,18 @@ impl<'a> GradingSession<'a> {
         self.class.write("roster.csv", roster);
     }
 
-    /// Writes a random correction for each team. Some corrections are about the uploads that exist
+    /// Writes a random correction for each team. Some are about the upload that the ledger lists
     /// `now`, so a team gets those only if it uploads nothing more until `last_time`.
     fn correct_students(&self, now: i64, last_time: i64, rng: &mut SmallRng) {
         for team in &self.teams {
             let names = Vec::from_iter(team.members.iter().map(|person| person.name()));
             let student = ("student", &*names.join(" + "));
             let count_until = |time| team.uploads.iter().filter(|one| one.time <= time).count();
-            let is_final = count_until(now) == 1 && count_until(last_time) == 1;
+            let is_listed =
+                |row: &Row| row[STUDENT_COLUMN] == names[0] && !row[FILE_COLUMN].is_empty();
+            let is_final = count_until(now) == 1
+                && count_until(last_time) == 1
+                && self.class.rows("ledger.csv").iter().any(is_listed);
             let number = rng.random_range(1..3).to_string();
             let column = match rng.random_range(0..5) {
                 0 => "extension",
