@@ -32,6 +32,10 @@ pub struct Design {
     pub handles_replies_in_closure: bool,
     /// Whether the main loop and the applier sleep between ticks instead of being woken.
     pub polls: bool,
+    /// Whether the main loop waits on a `Condvar` for at most a tick, whatever `polls` says.
+    pub waits_on_condvar: bool,
+    /// Whether Raft's locks come from `std` instead of parking_lot.
+    pub uses_std_locks: bool,
     pub tick_ms: u64,
     /// Whether `get_state` returns term 0 until the main loop's first tick.
     pub publishes_state_late: bool,
@@ -191,6 +195,8 @@ impl Design {
         has_thread_per_rpc: false,
         handles_replies_in_closure: false,
         polls: false,
+        waits_on_condvar: false,
+        uses_std_locks: false,
         tick_ms: 10,
         publishes_state_late: false,
         kill: Kill::Signals,
@@ -324,6 +330,8 @@ impl Design {
             tries_random_servers: random(),
             retry_delay_ms: pick(&[1, 20, 100]),
             clerk_timeout_ms: pick(&[None, None, Some(500)]),
+            waits_on_condvar: random_ratio(1, 3),
+            uses_std_locks: random_ratio(1, 4),
             ..Design::MODEL
         }
     }

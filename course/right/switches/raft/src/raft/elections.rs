@@ -175,7 +175,7 @@ impl Raft {
         if DESIGN.blank_entry != BlankEntry::None {
             self.append_as_leader(state, Bytes::default());
         }
-        let _ = self.wake_main.try_send(());
+        self.wake_main_loop();
     }
 
     /// Handles the Raft.PreVote RPC, which changes no state.

@@ -36,13 +36,14 @@ impl Raft {
         for progress in &mut state.progress {
             progress.heartbeat_deadline = now;
         }
-        let _ = self.wake_main.try_send(());
+        self.wake_main_loop();
         let deadline = now + Duration::from_millis(DESIGN.min_timeout_ms);
         while state.is_leader_of(term) && Instant::now() < deadline {
             if self.majority_value(&state, read_count, |p| p.answered_read_count) >= read_count {
                 return Some(service_index);
             }
-            self.reply_received.wait_until(&mut state, deadline);
+            let time_left = deadline.saturating_duration_since(Instant::now());
+            state = self.reply_received.wait_for(state, time_left);
         }
         None
     }

@@ -72,7 +72,7 @@ impl Raft {
         if !DESIGN.persists_after_sending {
             self.persist_new_entries(state);
         }
-        let _ = self.wake_main.try_send(());
+        self.wake_main_loop();
     }
 
     /// Does a leader's share of the main loop.

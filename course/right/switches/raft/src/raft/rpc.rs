@@ -160,6 +160,7 @@ impl Raft {
         if DESIGN.handles_replies_in_closure {
             let handle_now: WrapReply<A::Reply> = Box::new(move |reply| {
                 wrap(reply)(&rf);
+                rf.work_added.notify_all();
                 Box::new(|_| {})
             });
             return args.go_to(&self.peers[peer], &self.finished_calls, handle_now);
@@ -171,7 +172,7 @@ impl Raft {
             let (done, finished) = unbounded();
             args.go_to(&rf.peers[peer], &done, wrap);
             finished.recv().expect("this thread holds a sender")(&rf);
-            let _ = rf.wake_main.try_send(());
+            rf.wake_main_loop();
         });
     }
 }
