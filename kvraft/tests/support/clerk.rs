@@ -1,6 +1,7 @@
 //! Runs a clerk's operations and adds them to the test's recording.
 
 use harness::record::{self, OpKind};
+use harness::run_as_solution;
 use kvraft::Clerk;
 use linearizability::{KvInput, KvOp};
 
@@ -18,12 +19,12 @@ pub fn run(clerk: &mut Clerk, client_name: String, input: &KvInput) -> (String, 
     let id = operation.id();
     match op {
         KvOp::Get => {
-            let output = clerk.get(key);
+            let output = run_as_solution(|| clerk.get(key));
             operation.returned(&output);
             return (output, id);
         }
-        KvOp::Put => clerk.put(key, value),
-        KvOp::Append => clerk.append(key, value),
+        KvOp::Put => run_as_solution(|| clerk.put(key, value)),
+        KvOp::Append => run_as_solution(|| clerk.append(key, value)),
     }
     (String::new(), id)
 }

@@ -1,11 +1,13 @@
-//! A process-wide hook that is notified of each value that is encoded or decoded. The test harness
-//! uses it to see which commands and snapshots a key/value server takes from its apply channel, and
-//! to let the simulator switch threads.
+//! Process-wide hooks that are notified of each value that is encoded or decoded.
+//!
+//! One is for any program or test. The test harness has another, with which it sees the commands
+//! and snapshots that a key/value server applies, and lets the simulator switch threads.
 
 use std::panic::Location;
 use std::sync::OnceLock;
 
 static OBSERVER: OnceLock<fn(&Conversion<'_>)> = OnceLock::new();
+static HARNESS_OBSERVER: OnceLock<fn(&Conversion<'_>)> = OnceLock::new();
 
 /// A value that was just encoded, or is about to be decoded.
 #[derive(Clone, Copy, Debug)]
@@ -26,19 +28,29 @@ pub fn set_observer(observer: fn(&Conversion<'_>)) {
     OBSERVER.get_or_init(|| observer);
 }
 
-/// Passes a conversion to the observer, if there is one.
+/// Like [`set_observer`], but leaves that observer to the test.
+#[doc(hidden)]
+pub fn set_harness_observer(observer: fn(&Conversion<'_>)) {
+    HARNESS_OBSERVER.get_or_init(|| observer);
+}
+
+/// Passes a conversion to the observers, if there are any.
 ///
 /// This must not be inlined. In a crate that is instrumented for the simulator, reading the
 /// observer would become a preemption point.
 #[inline(never)]
 #[track_caller]
 pub(crate) fn notify_observer(is_encoding: bool, type_name: &'static str, payload: &[u8]) {
+    let conversion = Conversion {
+        is_encoding,
+        type_name,
+        payload,
+        caller: Location::caller(),
+    };
     if let Some(observer) = OBSERVER.get() {
-        observer(&Conversion {
-            is_encoding,
-            type_name,
-            payload,
-            caller: Location::caller(),
-        });
+        observer(&conversion);
+    }
+    if let Some(observer) = HARNESS_OBSERVER.get() {
+        observer(&conversion);
     }
 }

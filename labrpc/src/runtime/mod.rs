@@ -6,7 +6,7 @@
 //! | `pool.rs` | [`go()`] and the thread pool |
 //! | `task_name.rs` | the names of the tasks that run on the pool |
 //! | `owner.rs` | how a test finds the server of a task with any other name |
-//! | `thread_tag.rs` | how a test finds the tasks of a crashed server |
+//! | `thread_tag.rs` | how a test tells a solution's tasks from its own |
 //! | `oneshot.rs` | a fast one-slot channel (optional reading) |
 //! | `timer.rs` | a network's timer thread |
 //! | `thread_limits/` | why a thread could not start (optional reading) |

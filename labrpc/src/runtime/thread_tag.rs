@@ -1,13 +1,16 @@
 //! Passes a thread's tag on to the tasks that it starts.
 //!
 //! The simulator gives each thread a tag, which is a number that new threads inherit. A test uses
-//! it to find the threads of a crashed server. Pool threads are reused, so each task has to carry
-//! its tag.
+//! it to tell a solution's code from its own. Pool threads are reused, so each task has to carry
+//! its tag, and so does the closure of a `go_to`.
 
 use std::sync::OnceLock;
 
 /// The tag of an idle pool thread, and of every thread outside a simulation.
 pub(super) const UNTAGGED: usize = 0;
+
+/// The tag of a network's timer thread, which runs no code of the test.
+pub(crate) const TIMER: usize = usize::MAX;
 
 /// The functions that read and write the current thread's tag.
 struct TagFunctions {
@@ -36,7 +39,9 @@ pub(crate) fn current() -> usize {
     }
 }
 
-pub(super) fn set(tag: usize) {
+/// Sets the current thread's tag. Like [`current`], this must not be inlined.
+#[inline(never)]
+pub(crate) fn set(tag: usize) {
     if let Some(functions) = TAG_FUNCTIONS.get() {
         (functions.set)(tag);
     }

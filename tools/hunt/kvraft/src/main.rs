@@ -9,7 +9,7 @@ mod clerk;
 mod servers;
 mod workload;
 
-use harness::{Task, record};
+use harness::{Task, record, run_as_solution};
 use hunt::{HuntTarget, ServiceAudit, TrialRun};
 use kvraft::make_clerk;
 use linearizability::{KvInput, KvOp};
@@ -49,8 +49,8 @@ fn hunt_kvraft() {
     run.finish_with_service_audit(&ServiceAudit {
         key: APPEND_ONLY_KEY,
         appends: workload.take_appends(),
-        get: |endpoints, key| make_clerk(endpoints).get(key),
-        put_elsewhere: |endpoints| make_clerk(endpoints).put("audit", "x"),
+        get: |endpoints, key| run_as_solution(|| make_clerk(endpoints).get(key)),
+        put_elsewhere: |endpoints| run_as_solution(|| make_clerk(endpoints).put("audit", "x")),
     });
 }
 

@@ -1,7 +1,8 @@
 //! The virtual clock, and the virtual time that each kind of operation costs.
 //!
-//! A single allocation or clock read is free, so that a log line does not change the run. A long
-//! series of them must cost time, because otherwise a loop that polls the clock would never end.
+//! In the code under test, a single allocation or clock read is free, so that a log line does not
+//! change the run. A long series of them must cost time, because otherwise a loop that polls the
+//! clock would never end.
 
 pub(crate) const NANOS_PER_SECOND: u64 = 1_000_000_000;
 

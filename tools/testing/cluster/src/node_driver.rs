@@ -1,6 +1,5 @@
 //! The interface between the cluster and one type of server.
 
-use harness::ServerThreads;
 use labrpc::{ClientEnd, Server};
 use std::any::Any;
 use std::sync::Arc;
@@ -101,7 +100,6 @@ pub(crate) type ErasedHandle = Arc<dyn Any + Send + Sync>;
 pub(crate) struct ServerInstance {
     pub(crate) number: usize,
     pub(crate) handle: ErasedHandle,
-    pub(crate) threads: ServerThreads,
 }
 
 /// A callback that runs before or after a server persists its state.

@@ -1,13 +1,11 @@
-//! Checks that a crash does not depend on the server's `kill` or `Drop`, and that the threads which
-//! a server leaks are suspended.
+//! Checks that a crash does not depend on the server's `kill` or `Drop`, that the threads which a
+//! server leaks keep running, and that the simulator tells them from the test's threads.
 
 use cluster::{Cluster, Incarnation, NodeDriver};
-use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
-use labrpc::{ClientEnd, Latency, Server};
-use parking_lot::Mutex;
+use crossbeam_channel::{Receiver, Sender, TryRecvError, bounded, unbounded};
+use labrpc::{ClientEnd, Latency, Network, Server};
 use std::process::ExitCode;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -18,8 +16,9 @@ fn main() -> ExitCode {
         a_quick_kill_has_returned
         a_slow_kill_is_left_behind
         the_test_never_drops_a_server
-        only_leaked_threads_are_suspended
-        a_leaked_thread_is_not_suspended_while_it_holds_a_lock
+        a_leaked_thread_releases_its_lock
+        a_leaked_thread_keeps_receiving
+        only_the_test_sees_time_pass_between_clock_reads
     };
     harness::run_with_simulated(&[], TESTS)
 }
@@ -55,31 +54,8 @@ fn the_test_never_drops_a_server() {
     );
 }
 
-fn only_leaked_threads_are_suspended() {
-    let is_over = Arc::new(AtomicBool::new(false));
-    let (receiver_sender, receivers) = unbounded();
-    let (cluster, _events) = start_cluster(TICK, {
-        let is_over = is_over.clone();
-        move || {
-            let (sender, ticks) = bounded(1);
-            receiver_sender.send(ticks).expect("the test is running");
-            let is_over = is_over.clone();
-            std::thread::spawn(move || tick_in_a_chain(sender, is_over));
-        }
-    });
-    cluster.start(0);
-    sleep(Duration::from_secs(3));
-
-    let is_ticking = |ticks: Receiver<()>| {
-        let _ = ticks.try_recv();
-        ticks.recv_timeout(10 * TICK).is_ok()
-    };
-    let incarnations: Vec<bool> = receivers.try_iter().map(is_ticking).collect();
-    assert_eq!(incarnations, [false, true]);
-    is_over.store(true, Ordering::SeqCst);
-}
-
-fn a_leaked_thread_is_not_suspended_while_it_holds_a_lock() {
+/// The simulator cannot see who holds a lock from `std`.
+fn a_leaked_thread_releases_its_lock() {
     let lock = Arc::new(Mutex::new(()));
     let (cluster, _events) = start_cluster(TICK, {
         let lock = lock.clone();
@@ -95,18 +71,55 @@ fn a_leaked_thread_is_not_suspended_while_it_holds_a_lock() {
     });
     cluster.crash(0);
     sleep(200 * TICK);
-    assert!(lock.is_locked());
+    assert!(lock.try_lock().is_err());
     sleep(200 * TICK);
-    assert!(!lock.is_locked());
+    assert!(lock.try_lock().is_ok());
 }
 
-/// Ticks once, and starts another task for the next tick. Every task has the same name.
-fn tick_in_a_chain(ticks: Sender<()>, is_over: Arc<AtomicBool>) {
-    sleep(TICK);
-    let _ = ticks.try_send(());
-    if !is_over.load(Ordering::SeqCst) {
-        labrpc::go("server 0: tick", || tick_in_a_chain(ticks, is_over));
+/// A thread that polls its channel is never woken by the sender that waits for it.
+fn a_leaked_thread_keeps_receiving() {
+    let (sender, messages) = bounded(1);
+    let (cluster, _events) = start_cluster(TICK, move || {
+        let messages = messages.clone();
+        std::thread::spawn(move || {
+            while messages.try_recv() != Err(TryRecvError::Disconnected) {
+                sleep(TICK);
+            }
+        });
+    });
+    cluster.crash(0);
+    sleep(300 * TICK);
+    for _ in 0..3 {
+        assert_eq!(sender.send_timeout((), 10 * TICK), Ok(()));
     }
+}
+
+fn only_the_test_sees_time_pass_between_clock_reads() {
+    fn do_clock_reads_differ() -> bool {
+        Instant::now() < Instant::now()
+    }
+    let (cluster, _events) = start_cluster(TICK, || {
+        assert!(!do_clock_reads_differ());
+        assert!(!harness::spawn("server 0: loop", do_clock_reads_differ).wait());
+    });
+    assert!(!harness::call_solution("start", do_clock_reads_differ));
+    assert!(do_clock_reads_differ());
+    assert!(harness::spawn("client", do_clock_reads_differ).wait());
+
+    // The network runs the closure of a `go_to`, which counts as its caller's code.
+    let network = Network::new();
+    let end = network.make_end("unconnected");
+    let (done, results) = unbounded();
+    let call = || {
+        end.go_to("Stub.Call", &(), &done, |_: Option<()>| {
+            do_clock_reads_differ()
+        })
+    };
+    call();
+    assert_eq!(results.recv(), Ok(true));
+    harness::run_as_solution(call);
+    assert_eq!(results.recv(), Ok(false));
+    cluster.crash(0);
 }
 
 /// Starts a cluster with one server. The channel reports each `kill` and `Drop` when it ends.

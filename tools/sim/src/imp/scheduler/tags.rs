@@ -1,4 +1,4 @@
-//! Thread tags, with which a test finds all the threads that descend from one thread.
+//! Thread tags, with which a test marks the threads that run the code under test.
 
 use super::simulation::with_simulation;
 use crate::imp::thread::{current_in_any_mode, is_simulated};
@@ -9,8 +9,11 @@ pub fn thread_tag() -> usize {
     current_in_any_mode().map_or(0, |me| me.tag())
 }
 
-/// Sets the calling thread's tag, which the threads that it spawns from now on inherit. This does
-/// not affect the run.
+/// Sets the calling thread's tag, which the threads that it spawns from now on inherit.
+///
+/// Threads with the tag 0 run the test's own code, and never read the same time twice, so that the
+/// test can order events by their timestamps. For a thread with any other tag, reading the clock
+/// takes no time, so that a log line does not change the run.
 pub fn set_thread_tag(tag: usize) {
     if let Some(me) = current_in_any_mode() {
         me.set_tag(tag);

@@ -176,6 +176,7 @@ fn busy_waiting_threads_do_not_starve_a_worker() {
 fn record_rounds(seed: u64, look: fn()) -> Vec<(usize, Option<Duration>, [u8; 8])> {
     let (sender, rounds) = std::sync::mpsc::channel();
     simulate_with_priorities(seed, move || {
+        crate::set_thread_tag(1);
         let work = |thread| {
             for _ in 0..100 {
                 look();
@@ -210,6 +211,27 @@ fn looking_at_a_run_does_not_change_it() {
         for (way, look) in ways_to_look.into_iter().enumerate() {
             assert!(record_rounds(1, look) == expected, "way {way}");
         }
+    });
+}
+
+#[test]
+fn untagged_threads_never_read_the_same_time() {
+    run_in_new_process("seed 1", || {
+        simulate_with_priorities(1, || {
+            let times = parking_lot::Mutex::new(Vec::new());
+            let read_clock = || {
+                for _ in 0..100 {
+                    times.lock().push(Instant::now());
+                    allow_preemption();
+                }
+            };
+            std::thread::scope(|scope| {
+                for thread in [scope.spawn(read_clock), scope.spawn(read_clock)] {
+                    thread.join().unwrap();
+                }
+            });
+            assert!(times.into_inner().is_sorted_by(|a, b| a < b));
+        });
     });
 }
 

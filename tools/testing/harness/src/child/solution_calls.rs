@@ -3,15 +3,29 @@
 use super::current_thread;
 use std::time::Duration;
 
+/// The simulator's tag for a thread that is running a solution's code.
+const SOLUTION_TAG: usize = 1;
+
+/// Runs `f`, which calls a solution. In a simulation, reading the clock then takes no time, so a
+/// student can add such reads without changing the run. The same holds for the threads that `f`
+/// starts, and for the handlers of any [`labrpc::Server`] that it creates.
+pub fn run_as_solution<T>(f: impl FnOnce() -> T) -> T {
+    let outer = sim::thread_tag();
+    sim::set_thread_tag(SOLUTION_TAG);
+    let result = f();
+    sim::set_thread_tag(outer);
+    result
+}
+
 /// Runs `f`, which calls the solution's `function`. The tests need that function to return quickly.
 /// If the test hangs in it, the failure names the function.
 pub fn call_solution<T>(function: &'static str, f: impl FnOnce() -> T) -> T {
     // The test does not wait for this thread.
     if current_thread::is_state_poller() {
-        return f();
+        return run_as_solution(f);
     }
     let id = record::begin_solution_call(function);
-    let result = f();
+    let result = run_as_solution(f);
     record::end_solution_call(id);
     result
 }
