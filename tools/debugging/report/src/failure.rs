@@ -14,6 +14,7 @@ use crate::analysis::text::wrap_line;
 use crate::event_history::{EventHistory, ExecutedCode, Mistake};
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::time::Duration;
 
 /// The heading that is printed after a diagnosis if indented lines follow. Without it, they would
 /// look like part of the diagnosis.
@@ -145,6 +146,10 @@ pub struct Failure {
     /// The log file and the failure report, if the test tried to write them. They are displayed
     /// separately, because they are written after the message is printed.
     pub files: Option<Artifacts>,
+    /// If a check got more time in vain and the failure is still to be explained, the time of the
+    /// check's first deadline. It is not displayed.
+    #[serde(default)]
+    pub missed_deadline: Option<Duration>,
 }
 
 impl Failure {

@@ -170,6 +170,17 @@ impl TrialRun {
     }
 
     #[doc(hidden)]
+    #[deprecated(note = "use `assert_eventually`, which gives every late check more time")]
+    pub fn assert_after_catching_up(
+        &self,
+        condition: impl FnMut() -> bool,
+        _is_catching_up: impl Fn() -> bool,
+        describe_failure: impl FnOnce() -> String,
+    ) {
+        self.assert_eventually(condition, describe_failure);
+    }
+
+    #[doc(hidden)]
     #[deprecated(note = "renamed to `finish`")]
     pub fn end(self) {
         self.finish();
@@ -273,6 +284,7 @@ fn to_finished_trial(outcome: TrialOutcome) -> FinishedTrial {
         failure: outcome.failure.map(to_failure),
         warning: outcome.warning,
         actions: outcome.acts,
+        later_warnings: Vec::new(),
     }
 }
 

@@ -30,6 +30,8 @@ pub(crate) struct TrialResponse {
     pub(crate) outcome: FinishedTrial,
     /// How often each check ran in the trial, if it passed.
     pub(crate) coverage: Option<Coverage>,
+    /// Whether one of the warnings is about leaked threads.
+    pub(crate) has_leaked: bool,
 }
 
 /// Switches for the slow parts of a trial, which are not always needed.

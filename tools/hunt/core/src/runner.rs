@@ -49,10 +49,10 @@ pub(crate) struct TrialRunner {
     idle_fork_servers: Mutex<Vec<ForkServer>>,
     /// How often each check ran in the trials that passed on a fork server.
     coverage: Mutex<CoverageTotals>,
-    /// Whether any trial has produced a warning. Once one has, later trials skip the check for
-    /// leaked threads, because only the first leak warning is shown, and locating leaked threads
-    /// takes as long as the trial itself.
-    has_warned: AtomicBool,
+    /// Whether any trial has leaked threads. Once one has, later trials skip that check, because
+    /// only the first such warning is shown, and locating leaked threads takes as long as the trial
+    /// itself.
+    has_leaked: AtomicBool,
 }
 
 impl TrialRunner {
@@ -61,7 +61,7 @@ impl TrialRunner {
             config,
             idle_fork_servers: Mutex::default(),
             coverage: Mutex::default(),
-            has_warned: AtomicBool::new(false),
+            has_leaked: AtomicBool::new(false),
         }
     }
 
@@ -72,7 +72,7 @@ impl TrialRunner {
 
     /// Checks for leaked threads again, because the warnings so far were not shown.
     pub(crate) fn reset_leak_check(&self) {
-        self.has_warned.store(false, Ordering::Relaxed);
+        self.has_leaked.store(false, Ordering::Relaxed);
     }
 
     /// Runs a trial on a fork server, or in a new process if the fork server fails.
@@ -89,15 +89,19 @@ impl TrialRunner {
             None => ForkServer::spawn(&self.config.binary)?,
         };
         let options = TrialOptions {
-            checks_leaks: !self.has_warned.load(Ordering::Relaxed),
+            checks_leaks: !self.has_leaked.load(Ordering::Relaxed),
             explains_failure: self.config.explains_every_failure,
         };
-        let TrialResponse { outcome, coverage } = server.run_trial(trial, options)?;
+        let TrialResponse {
+            outcome,
+            coverage,
+            has_leaked,
+        } = server.run_trial(trial, options)?;
         if let Some(coverage) = coverage {
             self.coverage.lock().add(coverage);
         }
-        if outcome.warning.is_some() {
-            self.has_warned.store(true, Ordering::Relaxed);
+        if has_leaked {
+            self.has_leaked.store(true, Ordering::Relaxed);
         }
         self.idle_fork_servers.lock().push(server);
         Ok(outcome)
@@ -190,7 +194,12 @@ impl TrialRunner {
             .as_ref()
             .ok()
             .and_then(Coverage::from_passed_test);
+        let has_leaked = test.has_leak_warning;
         let outcome = FinishedTrial::from_test(test, &output);
-        TrialResponse { outcome, coverage }
+        TrialResponse {
+            outcome,
+            coverage,
+            has_leaked,
+        }
     }
 }

@@ -217,8 +217,8 @@ impl Search {
         };
         let warnings = Mutex::new(BTreeMap::new());
         let run_and_collect_warning = |trial: &Trial| {
-            let outcome = run_trial(trial);
-            if let Some(warning) = outcome.warning {
+            let mut outcome = run_trial(trial);
+            for warning in outcome.warnings_mut().map(std::mem::take) {
                 let signature = FailureSignature::new(&Failure::from_message(&warning));
                 warnings.lock().entry(signature).or_insert(warning);
             }

@@ -45,6 +45,8 @@ pub struct FinishedTrial {
     pub failure: Option<Failure>,
     /// A problem that the student should fix, but that did not fail the trial.
     pub warning: Option<String>,
+    /// The warnings after the first one.
+    pub(crate) later_warnings: Vec<String>,
     /// The actions that were applied to the cluster. They are recorded only for a failed trial.
     pub(crate) actions: Steps,
 }
@@ -53,10 +55,14 @@ impl FinishedTrial {
     /// Converts the harness's result for a trial whose process printed `output`.
     pub fn from_test(test: FinishedTest, output: &[u8]) -> FinishedTrial {
         match (test.result, test.failure) {
-            (Ok(pass), _) => FinishedTrial {
-                warning: pass.remarks.into_iter().next(),
-                ..FinishedTrial::default()
-            },
+            (Ok(pass), _) => {
+                let mut warnings = pass.remarks.into_iter();
+                FinishedTrial {
+                    warning: warnings.next(),
+                    later_warnings: warnings.collect(),
+                    ..FinishedTrial::default()
+                }
+            }
             (Err(TestFailure::Failed { acts, .. }), Some(failure)) => FinishedTrial {
                 actions: acts,
                 ..FinishedTrial::from_failure(*failure)
@@ -68,6 +74,11 @@ impl FinishedTrial {
                 FinishedTrial::from_failure(failure)
             }
         }
+    }
+
+    /// Returns all of the trial's warnings, in order.
+    pub(crate) fn warnings_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        self.warning.iter_mut().chain(&mut self.later_warnings)
     }
 
     /// Creates the result of a trial that failed.

@@ -14,6 +14,7 @@ fn main() -> ExitCode {
         crashes_stop_when_too_many_threads_leak
         links_are_fast_after_the_last_fault
         crash_after_request_affects_only_the_sender
+        slow_recoveries_do_not_use_up_the_time_limit
     };
     harness::run_with_simulated(&[], TESTS)
 }
@@ -21,6 +22,21 @@ fn main() -> ExitCode {
 fn start_trial(driver: StubDriver, scenario: &str) -> TrialRun {
     let scenario = scenario.parse().expect("the scenario is valid");
     TrialRun::start(driver, scenario, "Hunt")
+}
+
+fn slow_recoveries_do_not_use_up_the_time_limit() {
+    let run = start_trial(
+        StubDriver::default(),
+        "2 servers, 1 client, 500 ms, uniform",
+    );
+    for _ in 0..4 {
+        let recovery_time = Instant::now() + Duration::from_secs(45);
+        run.assert_eventually(
+            || Instant::now() > recovery_time,
+            || "it is stuck".to_string(),
+        );
+    }
+    run.finish();
 }
 
 /// A slow link must become fast again even if a server is down when the faults end. In this

@@ -9,16 +9,12 @@ use harness::record::{self, on_server};
 use hunt::CheckedCluster;
 use parking_lot::Mutex;
 use raft::{ApplyMsg, Persister};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 /// The maximum number of consecutive log indexes that a server may skip when it applies entries. A
 /// server may skip an entry that has no command, such as a new leader's blank entry.
 const MAX_SKIPPED_INDEXES: usize = 1000;
-
-/// A server that is behind counts as stuck if it has applied nothing for this long.
-const MAX_TIME_BETWEEN_APPLIES: Duration = Duration::from_secs(1);
 
 /// The command type that the servers replicate.
 pub type Command = i64;
@@ -33,8 +29,6 @@ struct LedgerState {
     log: Vec<DecidedEntry>,
     /// For each server, the last index that it applied since it last started.
     last_applied: Vec<usize>,
-    /// When each server last applied a command.
-    last_apply_times: BTreeMap<usize, Instant>,
     /// Every command that a client may have passed to `start`.
     started: HashSet<Command>,
     /// Of all entries that clients were told are committed, the one with the highest index.
@@ -166,7 +160,6 @@ impl Ledger {
                 format!("Order: server {server} applied index {index} after index {last}");
             fail_at_index(server, index, &message);
         }
-        state.last_apply_times.insert(server, Instant::now());
         for skipped in last + 1..index {
             state.record_and_check_agreement(server, skipped, None);
         }
@@ -196,15 +189,6 @@ impl Ledger {
     /// Returns the last index that a server applied since it last started.
     pub fn last_applied(&self, server: usize) -> usize {
         self.0.lock().last_applied.get(server).copied().unwrap_or(0)
-    }
-
-    /// Whether some server has not reached `index` yet, but is still applying commands.
-    #[allow(dead_code, reason = "`make play` does not check liveness")]
-    pub fn is_catching_up_to(&self, index: usize) -> bool {
-        let state = self.0.lock();
-        state.last_apply_times.iter().any(|(server, time)| {
-            state.last_applied[*server] < index && time.elapsed() < MAX_TIME_BETWEEN_APPLIES
-        })
     }
 
     /// Records that a client is about to start `command`, so that servers are allowed to apply it.

@@ -15,7 +15,7 @@ use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use servers::Rafts;
 use servers::snapshot_service::IS_2D_ENABLED;
-use std::cell::{OnceCell, RefCell};
+use std::cell::RefCell;
 use std::ops::Range;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -252,7 +252,6 @@ impl Client {
         let first_attempt_time = Instant::now();
         let mut attempt: Option<Started> = None;
         let mut latency = None;
-        let first_index = OnceCell::new();
         let poll_agreement = || {
             // A leader that has stepped down may have lost the command, so start it again.
             let is_deposed = |started: &Started| {
@@ -264,7 +263,6 @@ impl Client {
             let Some(started) = &attempt else {
                 return false;
             };
-            first_index.get_or_init(|| started.index);
             let on_leader =
                 self.ledger
                     .applied(started.server, &started.incarnation, started.index);
@@ -273,13 +271,7 @@ impl Client {
             }
             self.is_applied_by_all(started.index, command, isolated)
         };
-        // Only the first attempt counts, so that endless retries cannot prolong the wait.
-        let is_catching_up = || {
-            first_index
-                .get()
-                .is_some_and(|index| self.ledger.is_catching_up_to(*index))
-        };
-        run.assert_after_catching_up(poll_agreement, is_catching_up, || {
+        run.assert_eventually(poll_agreement, || {
             let progress = self.describe_apply_progress();
             let place = if isolated.is_empty() {
                 ""
@@ -305,8 +297,7 @@ impl Client {
                 || !started.incarnation.is_alive()
                 || self.cluster.state(started.server) != Some((started.term, true))
         };
-        let is_catching_up = || self.ledger.is_catching_up_to(started.index);
-        run.assert_after_catching_up(is_settled, is_catching_up, || {
+        run.assert_eventually(is_settled, || {
             let progress = self.describe_apply_progress();
             format!(
                 "not all servers have applied index {}{progress}",

@@ -10,7 +10,9 @@ use super::child_results::{ChildResults, ReportedResult};
 use super::launcher::{Launcher, TrustLevel};
 use super::printed_output::PrintedOutput;
 use super::test_result::{FinishedTest, TestFailure, TestPass};
-use crate::protocol::{LeakPolicy, ReportPolicy, RunRequest, TestOptions, format_warning};
+use crate::protocol::{
+    LeakPolicy, OvertimePolicy, ReportPolicy, RunRequest, TestOptions, format_warning,
+};
 use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
 use report::{Artifacts, SimulatedRun};
 use std::path::Path;
@@ -98,7 +100,16 @@ pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8]))
         report_policy,
         ..TestOptions::default()
     };
+    // Only the hunt's trials have overtime. A debugger must see just one run.
+    let may_replay_overtime = simulation
+        .as_ref()
+        .is_some_and(|run| run.scenario.is_some() && run.stop.is_none());
     let request = RunRequest {
+        overtime: if may_replay_overtime {
+            OvertimePolicy::AskForReplay
+        } else {
+            OvertimePolicy::Explain
+        },
         lists_late_panic: simulation.as_ref().is_some_and(|run| run.hunted.is_some()),
         workspace: workspace.map(Path::to_path_buf),
         simulation: simulation.map(|simulation| SimulatedRun {
@@ -108,25 +119,28 @@ pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8]))
         leak_policy: left_threads,
         ..RunRequest::new(test, options)
     };
-    if report_policy == ReportPolicy::Never {
+    if report_policy == ReportPolicy::Never || may_replay_overtime {
         simulate_and_record_failure(&mut launcher, trust, request, limit, on_output)
     } else {
         run_once(&mut launcher, trust, request, limit, on_output)
     }
 }
 
-/// Runs a simulation. If it fails and was not recorded, runs it again with recording, and returns
-/// the output and result of the second run instead.
+/// Runs a simulation. If it fails without a recording or after overtime, runs it again to explain
+/// the failure, and returns the output and result of the second run instead.
 fn simulate_and_record_failure(
     launcher: &mut Launcher,
     trust: TrustLevel,
-    request: RunRequest,
+    mut request: RunRequest,
     limit: Duration,
     on_output: &mut dyn FnMut(&[u8]),
 ) -> FinishedTest {
     let started = Instant::now();
-    // The checkers need a recording, so a run that uses them is recorded the first time.
-    let is_recorded = request.simulation.as_ref().is_some_and(|run| run.judged);
+    // The checkers and the report need a recording, so such a run is recorded the first time.
+    let is_recorded = request
+        .simulation
+        .as_ref()
+        .is_some_and(|run| run.judged || run.is_shown);
     let first_request = RunRequest {
         is_recorded,
         ..request.clone()
@@ -145,7 +159,13 @@ fn simulate_and_record_failure(
     // The grader needs its time to repeat such a test in real time.
     let is_left_to_grader = finished.is_simulator_limit && trust == TrustLevel::Foreign;
     let is_reported_failure = finished.failure.is_some();
-    if !has_forwarded_output && !is_recorded && is_reported_failure && !is_left_to_grader {
+    let lacks_recording = !has_forwarded_output && !is_recorded && is_reported_failure;
+    let missed_deadline = finished
+        .failure
+        .as_ref()
+        .and_then(|failure| failure.missed_deadline);
+    if (lacks_recording && !is_left_to_grader) || missed_deadline.is_some() {
+        request.overtime = missed_deadline.map_or(OvertimePolicy::Explain, OvertimePolicy::FailAt);
         let remaining = limit.saturating_sub(started.elapsed());
         if let Some(recorded) =
             rerun_with_recording(launcher, trust, request, remaining, &mut output)
@@ -195,6 +215,7 @@ fn run_once(
     if let (Ok(pass), Some(warning)) = (&mut run.test.result, run.leak_warning) {
         on_output(wrap_message(&format_warning(&warning)).as_bytes());
         pass.remarks.push(warning);
+        run.test.has_leak_warning = true;
     }
     run.test
 }
@@ -391,6 +412,7 @@ fn build_finished_test(
                 is_simulator_limit,
                 failure: None,
                 failure_offset: 0,
+                has_leak_warning: false,
             }
         }
         ReportedResult::Failed {
@@ -411,6 +433,7 @@ fn build_finished_test(
                 is_simulator_limit,
                 failure: Some(failure),
                 failure_offset: result_offset,
+                has_leak_warning: false,
             }
         }
     }
