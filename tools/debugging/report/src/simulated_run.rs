@@ -227,10 +227,11 @@ impl SimulatedRun {
     pub fn hunt_make_command(&self, target: &str) -> Option<String> {
         let lab = self.hunted.as_ref()?;
         let scenario = self.scenario.as_ref()?;
-        Some(format!(
-            "make {target} {lab} LAB_SEED={} SCENARIO='{scenario}'",
-            self.seed
-        ))
+        let mut words = vec![format!("make {target} {lab}")];
+        // Without this variable, an inferred finding could end the replay early.
+        words.extend(env_settings(&["LAB_INFERRED"]));
+        words.push(format!("LAB_SEED={} SCENARIO='{scenario}'", self.seed));
+        Some(words.join(" "))
     }
 
     /// Returns a shell assignment of the steps to `variable`, or `None` if there are no steps.

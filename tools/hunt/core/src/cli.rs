@@ -41,6 +41,10 @@ pub fn main(target: &'static HuntTarget) -> ExitCode {
         eprintln!("hunt: {}", lab::SIMULATION_NEEDS_LINUX);
         return ExitCode::from(CANNOT_HUNT_EXIT_CODE);
     }
+    if let Err(error) = harness::warns_of_inferred_findings() {
+        eprintln!("hunt: {error}");
+        return ExitCode::from(CANNOT_HUNT_EXIT_CODE);
+    }
     let Ok(binary) = std::env::current_exe() else {
         eprintln!("hunt: cannot find the path of the running binary");
         return ExitCode::from(CANNOT_HUNT_EXIT_CODE);

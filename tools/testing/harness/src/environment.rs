@@ -194,6 +194,20 @@ pub const VARIABLES: &[Variable] = &[
         apply: |environment, _, value| enable_flag(&mut environment.options.is_graded, value),
     },
     Variable {
+        name: "LAB_INFERRED",
+        meaning: "Turns the hunt's [inferred findings](reference/checks.md#inferred-findings) into \
+                  warnings.",
+        values: "warn",
+        default: "they fail the run",
+        is_for_simulations: false,
+        is_for_maintainers: false,
+        apply: |environment, _, value| {
+            expect_one_of(&["warn"], value)?;
+            environment.options.warns_of_inferred = true;
+            Ok(())
+        },
+    },
+    Variable {
         name: "LAB_TWICE",
         meaning: "Runs each seed twice, and fails the test if the runs differ.",
         values: "1",
@@ -470,6 +484,18 @@ pub fn strategy_from_env() -> Result<sim::Strategy> {
     }
     let (_, simulation) = parse_settings(&values)?;
     Ok(simulation.template.strategy)
+}
+
+/// Returns whether `LAB_INFERRED` turns inferred findings into warnings, for tools that start their
+/// own simulations.
+///
+/// # Errors
+/// Fails if the variable's value is invalid.
+pub fn warns_of_inferred_findings() -> Result<bool> {
+    let name = "LAB_INFERRED";
+    let values = BTreeMap::from_iter(non_empty_var(name).map(|value| (name.to_string(), value)));
+    let (environment, _) = parse_settings(&values)?;
+    Ok(environment.options.warns_of_inferred)
 }
 
 /// Returns whether failures are remembered, which they are unless `LAB_MEMORY` turns that off.

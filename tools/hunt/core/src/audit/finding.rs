@@ -13,6 +13,8 @@ pub(super) struct AuditFinding {
     /// The server that the failure report highlights.
     server: usize,
     diagnosis: Diagnosis,
+    /// What the server did at each of these times.
+    events: Vec<(Duration, String)>,
 }
 
 impl AuditFinding {
@@ -21,13 +23,14 @@ impl AuditFinding {
             headline,
             server,
             diagnosis: Diagnosis::new(summary, rule),
+            events: Vec::new(),
         }
     }
 
     /// Shows what the server did at time `at` as evidence. The `description` is used only if the
     /// recording has no entry for that moment.
-    fn with_event(self, at: Duration, description: String) -> AuditFinding {
-        record::add_failure_evidence(at, self.server, description);
+    fn with_event(mut self, at: Duration, description: String) -> AuditFinding {
+        self.events.push((at, description));
         self
     }
 
@@ -57,9 +60,22 @@ impl AuditFinding {
 
     /// Fails the trial.
     pub(super) fn fail(self) -> ! {
+        harness::fail_with(self.explain(Failure::new(FailureKind::Check, &self.headline)))
+    }
+
+    /// Like [`fail`](Self::fail), for a finding that depends on how the RPCs were read. The user
+    /// may have turned those into warnings.
+    pub(super) fn report_as_inferred(self) {
+        harness::report_inferred_finding(&self.headline, |failure| self.explain(failure));
+    }
+
+    /// Adds the evidence to the recording, and the diagnosis to `failure`.
+    fn explain(&self, failure: Failure) -> Failure {
+        for (at, description) in &self.events {
+            record::add_failure_evidence(*at, self.server, description.clone());
+        }
         record::focus_on_server(self.server);
-        let failure = Failure::new(FailureKind::Check, &self.headline);
-        harness::fail_with(failure.with_diagnosis(Some(&self.diagnosis)))
+        failure.with_diagnosis(Some(&self.diagnosis))
     }
 }
 

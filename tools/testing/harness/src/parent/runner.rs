@@ -10,6 +10,7 @@ use super::child_results::{ChildResults, ReportedResult};
 use super::launcher::{Launcher, TrustLevel};
 use super::printed_output::PrintedOutput;
 use super::test_result::{FinishedTest, TestFailure, TestPass};
+use crate::environment::warns_of_inferred_findings;
 use crate::protocol::{
     LeakPolicy, OvertimePolicy, ReportPolicy, RunRequest, TestOptions, format_warning,
 };
@@ -98,6 +99,9 @@ pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8]))
     };
     let options = TestOptions {
         report_policy,
+        // A grade must not depend on the grader's environment.
+        warns_of_inferred: trust != TrustLevel::Foreign
+            && warns_of_inferred_findings().unwrap_or(false),
         ..TestOptions::default()
     };
     // Only the hunt's trials have overtime. A debugger must see just one run.
