@@ -16,6 +16,8 @@ mod ordered_jobs;
 mod ordered_runner;
 mod outcome;
 mod outcome_log;
+mod output_limit;
+mod output_tail;
 mod own_tests;
 mod printed_output;
 mod real_time_runner;

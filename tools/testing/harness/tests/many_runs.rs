@@ -31,6 +31,25 @@ fn tests_overlap_but_print_as_if_they_ran_in_turn() {
 }
 
 #[test]
+fn long_output_is_shortened_only_beside_other_tests() {
+    let binary = SampleBinaryCopy::create();
+    let clocks: &[&str] = if harness::CAN_SIMULATE {
+        &["0", "1"]
+    } else {
+        &["0"]
+    };
+    for is_simulated in clocks {
+        for (jobs, is_shortened) in [("1", false), ("2", true)] {
+            let env = [("LAB_JOBS", jobs), ("LAB_SIM", is_simulated)];
+            let output = run(&binary, &["prints_megabytes", "dies_not"], &env);
+            output.assert_passed_with(&["line 0: ", "line 1999: ", "2 passed"]);
+            assert_eq!(output.text.len() < 1 << 20, is_shortened);
+            assert_eq!(output.text.contains("output are left out"), is_shortened);
+        }
+    }
+}
+
+#[test]
 fn failure_beside_another_test_prints_the_command_that_runs_it_alone() {
     let binary = SampleBinaryCopy::create();
     let note = "note: hangs failed while other tests were running.";

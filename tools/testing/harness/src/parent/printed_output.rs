@@ -3,60 +3,68 @@
 //!
 //! The child writes the log file, but only the parent sees that output.
 
+use super::output_limit::OutputLimit;
+use super::output_tail::OutputTail;
 use crate::protocol::RESULT_SEPARATOR;
-use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-/// How much of the newest output is kept.
+/// How much of the newest output is kept for the log file.
 const MAX_KEPT_BYTES: usize = 4 << 20;
+
+/// The same for a test that runs beside others, of which there may be dozens.
+const MAX_KEPT_BYTES_SIDE_BY_SIDE: usize = 1 << 20;
 
 const LOG_SECTION_HEADING: &str =
     "# Output of println! (dprintf! would add the time and the server):";
 
-/// The output of a child before its result.
+/// The output of a child.
 pub(super) struct PrintedOutput {
-    /// The newest part of the output.
-    bytes: VecDeque<u8>,
-    dropped_bytes: usize,
-    max_kept_bytes: usize,
-    has_result_begun: bool,
+    /// The newest part of the output before the result.
+    log_tail: OutputTail,
+    is_side_by_side: bool,
+    /// The result has a limit of its own, so that no earlier output can displace it.
+    limit: OutputLimit,
+    /// How many bytes were passed on before the result, once that is known.
+    result_offset: Option<usize>,
 }
 
 impl PrintedOutput {
-    /// Without a log file, the output is only counted.
-    pub(super) fn new(has_log: bool) -> PrintedOutput {
+    pub(super) fn new(has_log: bool, is_side_by_side: bool) -> PrintedOutput {
+        let max_kept_bytes = match (has_log, is_side_by_side) {
+            (false, _) => 0,
+            (true, false) => MAX_KEPT_BYTES,
+            (true, true) => MAX_KEPT_BYTES_SIDE_BY_SIDE,
+        };
         PrintedOutput {
-            bytes: VecDeque::new(),
-            dropped_bytes: 0,
-            max_kept_bytes: if has_log { MAX_KEPT_BYTES } else { 0 },
-            has_result_begun: false,
+            log_tail: OutputTail::new(max_kept_bytes),
+            is_side_by_side,
+            limit: OutputLimit::new(is_side_by_side),
+            result_offset: None,
         }
     }
 
-    /// Handles the child's next line, and returns it without any [`RESULT_SEPARATOR`].
-    pub(super) fn handle_line<'a>(&mut self, line: &'a [u8]) -> &'a [u8] {
+    /// Handles the child's next line, and passes it on without any [`RESULT_SEPARATOR`].
+    pub(super) fn handle_line(&mut self, line: &[u8], on_output: &mut dyn FnMut(&[u8])) {
         // The separator follows an unfinished `print!` on the same line.
         let before_separator = line.strip_suffix(RESULT_SEPARATOR.as_bytes());
         let text = before_separator.unwrap_or(line);
-        if !self.has_result_begun {
-            self.push(text);
-            self.has_result_begun = before_separator.is_some();
+        self.limit.push(text, on_output);
+        if self.result_offset.is_none() {
+            self.log_tail.push(text);
+            if before_separator.is_some() {
+                self.flush(on_output);
+            }
         }
-        text
     }
 
-    /// Returns how many bytes the child printed before its result.
-    pub(super) fn byte_count(&self) -> usize {
-        self.dropped_bytes + self.bytes.len()
-    }
-
-    fn push(&mut self, bytes: &[u8]) {
-        self.bytes.extend(bytes);
-        let excess = self.bytes.len().saturating_sub(self.max_kept_bytes);
-        self.bytes.drain(..excess);
-        self.dropped_bytes += excess;
+    /// Passes on the output that was held back. Returns how many bytes precede the result, or all
+    /// bytes so far if there is no result.
+    pub(super) fn flush(&mut self, on_output: &mut dyn FnMut(&[u8])) -> usize {
+        let limit = std::mem::replace(&mut self.limit, OutputLimit::new(self.is_side_by_side));
+        let passed_bytes = limit.finish(on_output);
+        *self.result_offset.get_or_insert(passed_bytes)
     }
 
     /// Appends the output to a log file, unless it consists only of `title_lines`.
@@ -71,7 +79,8 @@ impl PrintedOutput {
     }
 
     fn into_log_section(mut self, title_lines: &[String]) -> Option<String> {
-        let output = String::from_utf8_lossy(self.bytes.make_contiguous());
+        let (dropped_bytes, kept) = self.log_tail.whole_lines();
+        let output = String::from_utf8_lossy(kept);
         let mut lines = String::new();
         for line in output.lines() {
             if !line.is_empty() && !title_lines.iter().any(|title| title == line) {
@@ -82,7 +91,7 @@ impl PrintedOutput {
         if lines.is_empty() {
             return None;
         }
-        Some(match self.dropped_bytes {
+        Some(match dropped_bytes {
             0 => format!("{LOG_SECTION_HEADING}\n{lines}"),
             count => {
                 format!("{LOG_SECTION_HEADING}\n# the first {count} bytes were not kept\n{lines}")
@@ -96,9 +105,9 @@ mod tests {
     use super::*;
 
     fn log_section(output: &str) -> Option<String> {
-        let mut printed = PrintedOutput::new(true);
+        let mut printed = PrintedOutput::new(true, false);
         for line in output.split_inclusive('\n') {
-            printed.handle_line(line.as_bytes());
+            printed.handle_line(line.as_bytes(), &mut |_| ());
         }
         printed.into_log_section(&["Test: x ...".to_string()])
     }
@@ -120,6 +129,20 @@ mod tests {
             log_section(output),
             Some(format!("{LOG_SECTION_HEADING}\n{output}"))
         );
+    }
+
+    #[test]
+    fn result_survives_a_flood_on_either_side() {
+        let flood = "some output\n".repeat(100_000);
+        let mut output = Vec::new();
+        let on_output = &mut |bytes: &[u8]| output.extend_from_slice(bytes);
+        let mut printed = PrintedOutput::new(false, true);
+        for line in format!("{flood}{RESULT_SEPARATOR}FAILED\n{flood}").split_inclusive('\n') {
+            printed.handle_line(line.as_bytes(), on_output);
+        }
+        let offset = printed.flush(on_output);
+        assert!(offset < flood.len() && output.len() - offset < flood.len());
+        assert!(output[offset..].starts_with(b"FAILED\n"));
     }
 
     #[test]

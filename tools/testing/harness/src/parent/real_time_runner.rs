@@ -39,6 +39,7 @@ pub(super) struct RealTimeRunner {
 
 struct SharedState {
     tests: RealTimeTests,
+    is_side_by_side: bool,
     /// The index of the test whose outcome comes next. Any runs of earlier tests are canceled.
     current_test: AtomicUsize,
     started_runs: AtomicU64,
@@ -84,13 +85,14 @@ impl RealTimeRunner {
         let workers = total_runs.min(max_real_time_tests(&tests.environment) as u64) as usize;
         let shared = Arc::new(SharedState {
             tests,
+            is_side_by_side: workers > 1,
             current_test: AtomicUsize::new(0),
             started_runs: AtomicU64::new(0),
             finished_runs: AtomicU64::new(0),
             leak_warning: LeakWarningLimit::default(),
         });
         let mut jobs = None;
-        if workers > 1 {
+        if shared.is_side_by_side {
             let queue = list_jobs(Arc::clone(&shared));
             let shared = Arc::clone(&shared);
             let work = move |job, events: &Sender<RunEvent>| shared.run_job(job, events);
@@ -250,6 +252,7 @@ impl SharedState {
         let name = tests.names[test];
         let request = RunRequest {
             lists_late_panic: true,
+            is_side_by_side: self.is_side_by_side,
             omits_leak_warning: self.leak_warning.has_warned(),
             run_number: (tests.environment.runs_per_test > 1).then_some(number),
             ..RunRequest::new(name, tests.environment.options.clone())

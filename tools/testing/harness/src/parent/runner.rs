@@ -115,6 +115,9 @@ pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8]))
             OvertimePolicy::Explain
         },
         lists_late_panic: simulation.as_ref().is_some_and(|run| run.hunted.is_some()),
+        is_side_by_side: simulation
+            .as_ref()
+            .is_some_and(|run| run.hunted.is_some() && !run.is_shown),
         workspace: workspace.map(Path::to_path_buf),
         simulation: simulation.map(|simulation| SimulatedRun {
             on_kernel_threads: simulation.stop.is_some(),
@@ -274,13 +277,8 @@ pub(super) fn run_child(
         Ok(child) => child,
         Err(error) => return TestFailure::NotStarted(error).into(),
     };
-    let mut printed = PrintedOutput::new(request.wants_report());
-    let forward = &mut |line: &[u8]| {
-        let text = printed.handle_line(line);
-        if !text.is_empty() {
-            on_output(text);
-        }
-    };
+    let mut printed = PrintedOutput::new(request.wants_report(), request.is_side_by_side);
+    let forward = &mut |line: &[u8]| printed.handle_line(line, on_output);
     let mut has_exited = wait_for_result(&mut child, started + limit, is_canceled, forward);
     if child.results.has_provisional_failure() && !request.is_untrusted {
         let deadline = Instant::now() + REPORT_WRITE_TIMEOUT;
@@ -292,7 +290,7 @@ pub(super) fn run_child(
     let status = child.kill_and_drain(forward);
 
     let mut results = child.results;
-    let result_offset = printed.byte_count();
+    let result_offset = printed.flush(on_output);
     if request.wants_report()
         && let Some(Artifacts::Drawn { log, .. }) = &results.artifacts
         && let Err(error) = printed.append_to_log(Path::new(log), &results.title_lines)

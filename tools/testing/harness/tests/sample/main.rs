@@ -15,7 +15,7 @@ use harness::record::{self, Counterexample, OpKind};
 use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
 use many_runs::{
-    never_checks_its_rule, panics_in_a_slow_kill, partner_signals, partner_waits,
+    never_checks_its_rule, panics_in_a_slow_kill, partner_signals, partner_waits, prints_megabytes,
     warns_with_some_seeds,
 };
 use parking_lot::Mutex;
@@ -59,7 +59,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 77] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 78] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -78,6 +78,7 @@ const SAMPLE_TESTS: [harness::Test; 77] = sample_tests! {
     keeps_idle_workers calls_a_locked_server_between_entries panics_in_a_call_to_a_server
     panics_after_a_wakeup panics_later_in_each_run fails_late_and_replays_slowly
     partner_waits partner_signals panics_in_a_slow_kill never_checks_its_rule warns_with_some_seeds
+    prints_megabytes
     warns_and_fails
     reports_slowly waits_for_a_stuck_handler
 };

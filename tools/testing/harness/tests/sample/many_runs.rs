@@ -42,3 +42,9 @@ pub fn warns_with_some_seeds() {
         harness::warn("term changed");
     }
 }
+
+pub fn prints_megabytes() {
+    for number in 0..2000 {
+        println!("line {number}: {}", "x".repeat(1000));
+    }
+}
