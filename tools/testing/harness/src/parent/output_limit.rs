@@ -45,8 +45,8 @@ impl OutputLimit {
         let (dropped_bytes, lines) = self.tail.whole_lines();
         if dropped_bytes > 0 {
             let note = format!(
-                "note: {dropped_bytes} bytes of output are left out here, because tests ran side by \
-                 side.\n  To see them, run this test alone, or set LAB_JOBS=1.\n"
+                "note: {dropped_bytes} bytes of output are left out here, because tests ran side \
+                 by side.\n  To see them, run this test alone, or set LAB_JOBS=1.\n"
             );
             pass_on(note.as_bytes());
         }
