@@ -262,14 +262,19 @@ fn no_match_error(filter: &str, package: &str, names: &[&str]) -> String {
         let tests = part.tests().iter().chain(part.extra_tests());
         candidates.extend(tests.map(|test| test.function));
     }
+    let matches = filter::matching_names(filter, false, &candidates);
     if let Some(part) = other_lab
-        && let [test, ..] = filter::matching_names(filter, false, &candidates)[..]
+        && let [test, ..] = matches[..]
         && !names.contains(&test)
     {
         let other = part.lab().package();
+        let (others, argument) = match matches.len() {
+            1 => (format!("one in {other} does"), test),
+            count => (format!("{count} in {other} do"), filter),
+        };
         return format!(
-            "no test in {package} matches {filter:?}, but one in {other} does:\n  \
-             cargo test -p {other} {test}\n"
+            "no test in {package} matches {filter:?}, but {others}:\n  \
+             cargo test -p {other} {argument}\n"
         );
     }
     let suggestions = filter::similar_names(filter, &candidates);
