@@ -1,7 +1,7 @@
 //! Decides how many tests run at once.
 
 use crate::environment::{Environment, Jobs};
-use crate::thread_limit::thread_headroom;
+use crate::thread_limit::{macos_thread_budget, thread_headroom};
 
 /// How many real-time tests can share a core. They sleep most of the time.
 const REAL_TIME_TESTS_PER_CORE: u64 = 8;
@@ -31,7 +31,8 @@ pub(super) fn max_real_time_tests(environment: &Environment) -> usize {
         Some(Jobs::Auto) if !environment.prints_log => {
             let limits = [sim::os::available_memory(), labrpc::cgroup_memory_limit()];
             let free_bytes = limits.into_iter().flatten().min();
-            tests_that_fit(core_count(), thread_headroom(), free_bytes)
+            let free_threads = thread_headroom().or_else(macos_thread_budget);
+            tests_that_fit(core_count(), free_threads, free_bytes)
         }
         Some(Jobs::Auto) | None => 1,
     }
