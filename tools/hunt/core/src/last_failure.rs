@@ -2,6 +2,8 @@
 
 use crate::batch::{BatchResult, Clock, TrialBatch};
 use crate::search::Search;
+use crate::shrink::Finding;
+use crate::signature::FailureSignature;
 use crate::trial::Trial;
 use harness::{Failure, FailureMemory, RememberedFailure, RunKind};
 
@@ -36,9 +38,19 @@ impl LastFailure {
             .collect()
     }
 
-    /// Returns whether `trial` belongs to this failure, and the failure has been shrunk.
-    pub(crate) fn is_already_shrunk(&self, trial: &Trial) -> bool {
-        self.trials().len() > 1 && self.find_entry(trial).is_some()
+    /// Returns whether `failure` is of the check that failed last time. Returns `None` if that is
+    /// unknown, because earlier releases did not store the check.
+    pub(crate) fn is_same_check(&self, failure: &Failure) -> Option<bool> {
+        let label = self.entries().pop()?.headline;
+        let is_same = FailureSignature::from_label(&label) == FailureSignature::new(failure);
+        (!label.is_empty()).then_some(is_same)
+    }
+
+    /// Returns whether `finding` repeats this failure, and the failure has been shrunk.
+    pub(crate) fn is_already_shrunk(&self, finding: &Finding) -> bool {
+        self.trials().len() > 1
+            && self.find_entry(&finding.first).is_some()
+            && self.is_same_check(&finding.failure) == Some(true)
     }
 
     pub(crate) fn find_entry(&self, trial: &Trial) -> Option<RememberedFailure> {
@@ -48,13 +60,13 @@ impl LastFailure {
     }
 
     /// Replaces the failure.
-    pub(crate) fn remember(&self, trial: &Trial) {
+    pub(crate) fn remember(&self, trial: &Trial, failure: &Failure) {
         self.forget();
-        self.add_entry("first", trial);
+        self.add_entry("first", trial, failure);
     }
 
-    pub(crate) fn remember_shrunk(&self, trial: &Trial) {
-        self.add_entry("shrunk", trial);
+    pub(crate) fn remember_shrunk(&self, trial: &Trial, failure: &Failure) {
+        self.add_entry("shrunk", trial, failure);
     }
 
     pub(crate) fn forget(&self) {
@@ -63,8 +75,9 @@ impl LastFailure {
         }
     }
 
-    fn add_entry(&self, name: &str, trial: &Trial) {
+    fn add_entry(&self, name: &str, trial: &Trial, failure: &Failure) {
         let mut entry = RememberedFailure::new(RunKind::Hunt, name, Some(trial.seed));
+        entry.headline = failure.label.clone();
         entry.variables = vec![self.lab_argument.to_string()];
         entry.scenario = Some(trial.scenario.to_string());
         entry.search_command = format!("make hunt {}", self.lab_argument);

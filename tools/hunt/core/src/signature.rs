@@ -9,7 +9,11 @@ pub(crate) struct FailureSignature(String);
 impl FailureSignature {
     /// Takes the failure's label without its digits, which a panic's message often has.
     pub(crate) fn new(failure: &Failure) -> FailureSignature {
-        FailureSignature(failure.label.replace(|c: char| c.is_ascii_digit(), ""))
+        FailureSignature::from_label(&failure.label)
+    }
+
+    pub(crate) fn from_label(label: &str) -> FailureSignature {
+        FailureSignature(label.replace(|c: char| c.is_ascii_digit(), ""))
     }
 }
 

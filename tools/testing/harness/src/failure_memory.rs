@@ -49,7 +49,7 @@ pub struct RememberedFailure {
     pub seed: Option<u64>,
     /// The scenario, if the hunt found the failure.
     pub scenario: Option<String>,
-    /// The first line of the failure message.
+    /// The first line of the failure message. The hunt stores only the name of the check.
     pub headline: String,
     /// Whether other seeds failed too.
     pub frequency: FailureFrequency,
