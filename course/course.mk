@@ -69,7 +69,7 @@ page-check:
 # For example, with LAB=2B the assessment is called lab2b and its handout is lab2.tar.
 LAB_NAME = $(call QUERY_LAB,name)
 HANDOUT = $(if $(filter lab2%,$(LAB_NAME)),lab2,lab3).tar
-ASSESS = $(CARGO) run --quiet --package autolab --bin assessment -- $(LAB_NAME)
+ASSESS = $(QUIET_CARGO) run --package autolab --bin assessment -- $(LAB_NAME)
 
 assessment:
 	$(PACK_HANDOUT) $(HANDOUT)
@@ -108,12 +108,12 @@ soak:
 	FIRST_SEED=$(or $(LAB_SEED),$(shell date +%s)) HUNT=10 course/check $(SOAK_CHECKS) 'right/*' wire-formats grader
 
 bench-porcupine:
-	@$(CARGO) run --quiet --release --package bench -- porcupine "$(PORCUPINE)"
+	@$(QUIET_CARGO) run --release --package bench -- porcupine "$(PORCUPINE)"
 
 ifeq ($(PART),store)
 RUN_COMPARISON = @course/benchmarks/store $(COMPARE)
 endif
 
 bench:
-	$(CARGO) run --quiet --release --package bench
+	$(QUIET_CARGO) run --release --package bench
 	BASE="$(BASE)" course/benchmarks/speed

@@ -3,6 +3,7 @@
 use anyhow::{Context, Result, bail, ensure};
 use lab::{CargoMessages, SourceVersions};
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::{Mutex, MutexGuard};
@@ -65,8 +66,8 @@ impl Rebuilder {
         hasher.finish().to_string()
     }
 
-    /// Builds the binary if it is out of date, and returns its path. If the build fails and
-    /// `compiler_output` is piped, the error contains that output.
+    /// Builds the binary if it is out of date, and returns its path. If the build fails, the
+    /// compiler's errors are either in the error, or in `compiler_output` if that is not piped.
     pub fn build(&self, compiler_output: Stdio) -> Result<PathBuf> {
         let mut last_build = self.lock_last_build();
         let sources = SourceVersions::read(&self.workspace_root);
@@ -76,9 +77,7 @@ impl Rebuilder {
             return Ok(build.executable.clone());
         }
         let executable = match &self.target {
-            BuildTarget::CargoTest { package, name } => {
-                self.build_cargo_test(package, name, compiler_output)?
-            }
+            BuildTarget::CargoTest { package, name } => self.build_cargo_test(package, name)?,
             BuildTarget::Hunt { package } => self.build_hunt_binary(package, compiler_output)?,
         };
         *last_build = Some(CompletedBuild {
@@ -98,45 +97,48 @@ impl Rebuilder {
 
     fn build_hunt_binary(&self, package: &str, compiler_output: Stdio) -> Result<PathBuf> {
         let script = self.workspace_root.join("tools/hunt/build");
-        let output = Command::new("bash")
+        let mut child = Command::new("bash")
             .arg(&script)
             .arg(package)
             .stdin(Stdio::null())
+            .stdout(Stdio::piped())
             .stderr(compiler_output)
-            .output()
+            .spawn()
             .with_context(|| format!("cannot start {}", script.display()))?;
-        ensure!(
-            output.status.success(),
-            "{}",
-            String::from_utf8_lossy(&output.stderr).trim_end()
-        );
+        let mut messages = String::new();
+        if let Some(stderr) = child.stderr.take() {
+            for line in BufReader::new(stderr).lines() {
+                let line = line?;
+                // The terminal shows the build too, in case cargo has to wait for another cargo.
+                eprintln!("{line}");
+                messages += &format!("{line}\n");
+            }
+        }
+        let output = child.wait_with_output()?;
+        ensure!(output.status.success(), "{}", messages.trim_end());
         Ok(String::from_utf8_lossy(&output.stdout).trim().into())
     }
 
-    fn build_cargo_test(
-        &self,
-        package: &str,
-        name: &str,
-        compiler_output: Stdio,
-    ) -> Result<PathBuf> {
-        let cargo = std::env::var_os("CARGO").unwrap_or("cargo".into());
+    fn build_cargo_test(&self, package: &str, name: &str) -> Result<PathBuf> {
         // `make play QUICK=1` sets this variable.
         let config = std::env::var(harness::QUICK_CONFIG_ENV_VAR).ok();
-        let output = Command::new(cargo)
-            .args(["test", "--quiet", "--package", package, "--test", name])
-            .args(["--no-run", "--message-format=json-render-diagnostics"])
+        let output = lab::quiet_cargo(&self.workspace_root)
+            .args(["test", "--no-run", "--package", package, "--test", name])
+            .args(["--message-format=json-render-diagnostics", "--color=never"])
             .args(config.map(|path| format!("--config={path}")))
             .current_dir(&self.workspace_root)
             .stdin(Stdio::null())
-            .stderr(compiler_output)
             .output()
             .context("cannot start cargo")?;
         let messages = CargoMessages::parse(&String::from_utf8_lossy(&output.stdout));
         match messages.executable_path(name) {
-            Some(executable) if output.status.success() => Ok(executable),
+            Some(executable) if output.status.success() => {
+                eprint!("{}", messages.other_output());
+                Ok(executable)
+            }
             _ => bail!(
                 "your code does not compile\n{}",
-                String::from_utf8_lossy(&output.stderr).trim_end()
+                messages.other_output().trim_end()
             ),
         }
     }

@@ -22,7 +22,6 @@ use handin::tar_writer::TarWriter;
 use handin::{Solution, handout, provided_raft, write_atomically};
 use lab::{Lab, LabPart, StudentFile};
 use std::fs;
-use std::io::IsTerminal;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::SystemTime;
@@ -117,7 +116,7 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
     if !has_provided_raft && part.lab() == Lab::Three {
         suggest_lab2_if_only_raft_is_written(&starter_files);
     }
-    thread_warning::warn_if_many_threads(cargo_command(), part);
+    thread_warning::warn_if_many_threads(quiet_cargo()?, part);
     let lab_argument = match selected_part {
         Some(part) => format!(" LAB={part}"),
         None => String::new(),
@@ -228,9 +227,8 @@ fn check_compiles(solution: &Solution) -> Result<()> {
         return check_compiles_in_pristine_copy(solution, &modified);
     }
     println!("Compiling the workspace with your files ...");
-    let status = compile_command("build", solution.lab).status()?;
     ensure!(
-        status.success(),
+        compile(&mut compile_command("build", solution.lab)?)?,
         "the workspace does not compile with your files (see above)"
     );
     Ok(())
@@ -253,11 +251,11 @@ fn check_compiles_in_pristine_copy(solution: &Solution, modified: &[String]) -> 
     handout::unpack_pristine_files(Path::new(WORKSPACE_ROOT), &workspace)?;
     solution.write_to(&workspace)?;
 
-    let status = compile_command("check", solution.lab)
+    let mut check = compile_command("check", solution.lab)?;
+    check
         .current_dir(&workspace)
-        .env("CARGO_TARGET_DIR", build_dir.join("target"))
-        .status()?;
-    if status.success() {
+        .env("CARGO_TARGET_DIR", build_dir.join("target"));
+    if compile(&mut check)? {
         return Ok(());
     }
     let advice = match modified.iter().find(|path| path.ends_with("/src/lib.rs")) {
@@ -273,20 +271,25 @@ fn check_compiles_in_pristine_copy(solution: &Solution, modified: &[String]) -> 
 
 /// Returns the command that runs a cargo `subcommand`, such as `build`, on the lab's tests. The
 /// student's own tests are left out, as in the grader.
-fn compile_command(subcommand: &str, lab: Lab) -> Command {
-    let mut cargo = cargo_command();
+fn compile_command(subcommand: &str, lab: Lab) -> Result<Command> {
+    let mut cargo = quiet_cargo()?;
     cargo.args([subcommand, "--test=test_test", "--package=raft"]);
-    // Show cargo's progress only in a terminal.
-    if !std::io::stderr().is_terminal() {
-        cargo.arg("--quiet");
-    }
     if lab == Lab::Three {
         cargo.arg("--package=kvraft");
     }
-    cargo
+    Ok(cargo)
 }
 
-/// Returns a command for the same cargo that started this program.
-fn cargo_command() -> Command {
-    Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+/// Runs a [`compile_command`], prints its errors and warnings, and returns whether it succeeded.
+fn compile(command: &mut Command) -> Result<bool> {
+    let output = command.output().context("cannot start cargo")?;
+    let messages = [output.stdout, output.stderr].concat();
+    eprint!("{}", String::from_utf8_lossy(&messages));
+    Ok(output.status.success())
+}
+
+fn quiet_cargo() -> Result<Command> {
+    Ok(lab::quiet_cargo(
+        &std::env::current_dir()?.join(WORKSPACE_ROOT),
+    ))
 }

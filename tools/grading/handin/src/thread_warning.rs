@@ -25,6 +25,9 @@ const HANDLER_THREAD_ADVICE: &str = "\
 /// It does not matter whether the test passes, because the solution may be incomplete. Prints
 /// nothing on a system that cannot simulate.
 pub(crate) fn warn_if_many_threads(cargo: Command, part: LabPart) {
+    if cfg!(windows) {
+        return;
+    }
     let threshold = std::env::var("PROCESSES")
         .ok()
         .and_then(|value| value.parse().ok())
@@ -67,14 +70,13 @@ fn most_thread_intensive_test(part: LabPart) -> &'static str {
 /// Simulates one test and returns its thread statistics, or `None` if it could not be run.
 fn measure_threads(mut cargo: Command, part: LabPart, test: &str) -> Option<ThreadStats> {
     let output = cargo
-        .args(["test", "--quiet", "--package", part.lab().package()])
+        .args(["test", "--package", part.lab().package()])
         .args(["--test", "test_test", "--", "--exact", test])
         .env("LAB_SIM", "1")
         .env("LAB_SEED", "1")
         .env("LAB_PEAK_THREADS", "1")
         .env("LAB_PICTURE", "0")
         .stdin(Stdio::null())
-        .stderr(Stdio::null())
         .output()
         .ok()?;
     ThreadStats::from_test_output(&String::from_utf8_lossy(&output.stdout))

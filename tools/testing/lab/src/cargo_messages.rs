@@ -11,6 +11,7 @@ pub struct CargoMessages {
     artifacts: Vec<Artifact>,
     errors: Vec<CompilerError>,
     diagnostics: Vec<String>,
+    other_output: String,
 }
 
 /// A target that cargo built or found to be up to date.
@@ -47,11 +48,13 @@ pub struct CompilerError {
 }
 
 impl CargoMessages {
-    /// Parses cargo's standard output. Lines that are not valid JSON are skipped.
+    /// Parses cargo's standard output.
     pub fn parse(stdout: &str) -> CargoMessages {
         let mut messages = CargoMessages::default();
         for line in stdout.lines() {
-            let Ok(message) = serde_json::from_str::<Value>(line) else {
+            let Ok(message @ Value::Object(_)) = serde_json::from_str(line) else {
+                messages.other_output += line;
+                messages.other_output.push('\n');
                 continue;
             };
             if let Some(rendered) = message["message"]["rendered"].as_str() {
@@ -109,6 +112,12 @@ impl CargoMessages {
     /// Returns the compiler's errors, warnings and notes, as it would print them.
     pub fn diagnostics(&self) -> &[String] {
         &self.diagnostics
+    }
+
+    /// Returns the lines that are not JSON messages, such as cargo's own errors after
+    /// [`quiet_cargo`](crate::quiet_cargo()).
+    pub fn other_output(&self) -> &str {
+        &self.other_output
     }
 }
 
@@ -184,6 +193,7 @@ mod tests {
         let last = messages.executable_path("test_test").unwrap();
         assert!(last.ends_with("two"));
         assert_eq!(messages.executable_path("raft"), None);
+        assert_eq!(messages.other_output(), "a line from a build script\n");
         assert_eq!(messages.build_dir(), Some("/a \"b\"\\/debug".into()));
     }
 }

@@ -7,6 +7,7 @@ mod compat;
 mod go_names;
 mod original_part;
 mod part;
+mod quiet_cargo;
 mod rubric;
 mod rust_version;
 mod source_versions;
@@ -23,12 +24,14 @@ pub use compat::*;
 pub use go_names::go_test_name;
 pub use original_part::Part;
 pub use part::{Lab, LabPart, ParsePartError};
+pub use quiet_cargo::quiet_cargo;
 pub use rubric::{DEFAULT_TIME_LIMIT, GradedTest, time_limit};
 pub use rust_version::untested_rust_note;
 pub use source_versions::SourceVersions;
 pub use student_files::{STUDENT_FILES, StudentFile};
 pub use thread_stats::ThreadStats;
 pub use workspace::{WorkspaceNotFound, workspace_root};
+#[doc(hidden)]
 pub use written_parts::written_parts;
 
 /// The message for a user who asks for a simulated run on a system that the simulator does not

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::net::TcpListener;
+use std::path::Path;
 use std::process::Command;
 
 /// In a copy of the workspace, `play` builds the copy's code and not the original's. This could go
@@ -16,6 +17,10 @@ fn play_in_a_copied_workspace_builds_the_copy() {
         fs::create_dir_all(&folder).unwrap();
         fs::write(folder.join("Cargo.toml"), "").unwrap();
     }
+    let script = Path::new("tools/testing/lab/quiet-cargo");
+    fs::create_dir_all(copy.path().join(script.parent().unwrap())).unwrap();
+    let original = lab::workspace_root().unwrap();
+    fs::copy(original.join(script), copy.path().join(script)).unwrap();
     // If `play` builds the original instead, the occupied port makes it exit rather than serve.
     let occupied = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = occupied.local_addr().unwrap().port();
