@@ -5,6 +5,9 @@
 
 #[path = "../../../../kvraft/tests/support/clerk.rs"]
 mod clerk;
+#[path = "../../../../kvraft/tests/support/part_2d.rs"]
+mod part_2d;
+mod probes;
 #[path = "../../../../kvraft/tests/support/servers.rs"]
 mod servers;
 mod workload;
@@ -30,6 +33,12 @@ fn main() -> ExitCode {
         lab: "LAB=3A",
         lab_with_snapshots: Some("LAB=3B"),
     };
+    if part_2d::answer_query() {
+        return ExitCode::SUCCESS;
+    }
+    if std::env::args_os().nth(1) == Some(probes::OPTION.into()) {
+        return probes::main();
+    }
     hunt::main(&HUNT_TARGET)
 }
 

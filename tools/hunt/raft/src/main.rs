@@ -70,6 +70,10 @@ fn main() -> ExitCode {
         lab: "LAB=2",
         lab_with_snapshots: Some("LAB=2D"),
     };
+    if std::env::args_os().nth(1) == Some("--is-2d-enabled".into()) {
+        println!("{IS_2D_ENABLED}");
+        return ExitCode::SUCCESS;
+    }
     if !IS_2D_ENABLED && std::env::args_os().any(|argument| argument == "--snapshots") {
         eprintln!("hunt: {}", harness::PART_2D_SKIPPED);
         return ExitCode::from(CANNOT_HUNT_EXIT_CODE);

@@ -90,12 +90,12 @@ fn cargo_test_arguments(part: Option<LabPart>) -> String {
     }
 }
 
-/// Returns the arguments for each hunt that `make hunt` runs for `part`, one hunt per line. A line
-/// has the package to test, followed by any options.
+/// Returns the arguments of the hunt for `part`, or of one for each lab if `part` is `None`. Each
+/// line has the package to test, followed by any options.
 fn list_hunts(part: Option<LabPart>) -> Result<String, Box<dyn Error>> {
     let parts = match part {
         Some(part) => vec![part],
-        None => lab::written_parts(&lab::workspace_root()?),
+        None => vec![LabPart::Lab2, LabPart::Lab3],
     };
     let lines: Result<Vec<_>, _> = parts.into_iter().map(hunt_command_arguments).collect();
     Ok(lines?.join("\n"))

@@ -1,6 +1,5 @@
-//! Reads from the student's code which parts have been started, for a `make hunt` without `LAB`.
-//!
-//! The tests cannot tell this, because a part that fails them may be written but have a bug.
+//! Guesses from the text of the student's code which parts have been started. This remains only for
+//! released programs. `make hunt` runs the code instead (tools/hunt/kvraft/src/probes.rs).
 
 use crate::part::LabPart;
 use crate::source_versions::SourceVersions;
