@@ -1,7 +1,7 @@
 //! The round trip with Autolab: its grade export comes in, and its import file goes out.
 
 use super::evenings::world::{DAY, HOUR};
-use super::{TestClass, assert_contains};
+use super::{TestClass, assert_contains, pack};
 use crate::model::lateness::parse_deadline;
 use grade::lab::Part;
 use jiff::SignedDuration;
@@ -323,4 +323,17 @@ fn the_empty_submission_that_an_import_created_raises_no_question() {
         class.write("roster.csv", later.read("roster.csv"));
         assert_eq!(class.run(&[]).is_ok(), is_ours, "{seconds}");
     }
+}
+
+#[test]
+fn the_selected_copy_replaces_the_autograders_score_for_the_first_copy() {
+    let time = export_time(-HOUR);
+    let row = format!("{time},a@x.edu,2.0,2,0,a,Doe,A,1\n");
+    let class = TestClass::new(&(export_header(&PROBLEMS) + &row));
+    let copies = pack(&[("lab2/raft.rs", "//"), ("work/raft.rs", "/////")]);
+    class.write("handins/a@x.edu_1_lab2-handin.tar", copies);
+    let better = "\"work\" counts, then a Doe gets 5";
+    let output = class.run_expecting_question(&LATE_RULE_ARGS, better);
+    class.answer(&output, better);
+    class.run_expecting_points(&[], &["5"]);
 }
