@@ -17,4 +17,5 @@ pub mod repeats;
 pub mod roster_uploads;
 pub mod snapshots;
 pub mod staff_commits;
+mod upload_order;
 pub mod view;

@@ -3,8 +3,8 @@
 use crate::import::matching::AuthorClaim;
 use crate::ledger::corrections::{Corrected, UploadVerdict};
 use crate::ledger::corrections_table::FIRST_TRIAL_LINE;
+use crate::ledger::upload_order;
 use crate::model::lateness::{Lateness, LatenessFinding};
-use crate::model::lms;
 use crate::model::submission::{Contents, LazyContents, Submission};
 use grade::SolutionCopy;
 use grade::lab::Lab;
@@ -207,49 +207,8 @@ impl Attempt {
     /// Returns whether this upload is known to have come after `other`. If this is false in both
     /// directions, their order is unknown.
     pub fn is_newer_than(&self, other: &Attempt) -> bool {
-        let a = &self.submission;
-        let b = &other.submission;
-        // A placeholder that was made from the roster stands for the student's last upload.
-        if a.placeholder_for_student.is_some() || b.placeholder_for_student.is_some() {
-            return b.placeholder_for_student.is_none();
-        }
-        if a.has_same_repository(b) && !a.is_missing() && !b.is_missing() {
-            return match (&a.commit, &b.commit) {
-                (Some(a), Some(b)) => {
-                    let are_parallel =
-                        (a.is_on_other_branch || b.is_on_other_branch) && !b.descends_from(a);
-                    a.descends_from(b) || are_parallel && a.time > b.time
-                }
-                (uncommitted, _) => uncommitted.is_none(),
-            };
-        }
-        let is_same_system = a.system == b.system;
-        let is_same_account = a.has_same_account(b) || self.claim.account == other.claim.account;
-        if is_same_system
-            && is_same_account
-            && a.system.has_sequential_upload_numbers
-            && a.sequence != b.sequence
-        {
-            return a.sequence > b.sequence;
-        }
-        if let Some((a, b)) = a.timestamp().zip(b.timestamp())
-            && a != b
-        {
-            return a > b;
-        }
-        let have_marks = is_same_system || a.late_mark.is_some() && b.late_mark.is_some();
-        if have_marks && a.is_marked_late() != b.is_marked_late() {
-            return a.is_marked_late();
-        }
-        if is_same_system && *a.system == lms::ILIAS && a.sequence != b.sequence {
-            // ILIAS uses a number again if the student deletes the file that had it.
-            return (a.identity.first_run, a.sequence) > (b.identity.first_run, b.sequence);
-        }
-        let is_copy = is_same_system && a.identity.fingerprint == b.identity.fingerprint;
-        if is_copy && *a.system == lms::MOODLE {
-            return a.identity.first_run > b.identity.first_run;
-        }
-        b.is_missing() && a.identity.first_run > b.identity.last_run
+        let has_same_author = self.claim.account == other.claim.account;
+        upload_order::is_newer(&self.submission, &other.submission, has_same_author)
     }
 }
 

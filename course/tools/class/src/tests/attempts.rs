@@ -1,6 +1,7 @@
 //! A later upload never lowers a grade unless someone decided that it should.
 
 use super::{LATE_RULE_ARGS, ON_TIME, TWO_STUDENT_ROSTER, TestClass, assert_contains};
+use crate::ledger::choice::sabotage;
 
 #[test]
 fn an_earlier_attempt_is_tested_only_if_it_could_earn_more() {
@@ -68,4 +69,32 @@ fn a_login_identifies_a_student_who_goes_by_another_first_name() {
     class.submit_to_blackboard("abell", ON_TIME, 7);
     class.submit_to_blackboard("bcole", ON_TIME, 8);
     class.run_expecting_points(&[], &["7", "8"]);
+}
+
+#[test]
+fn the_review_doubts_a_worse_upload_unless_the_rule_selects_it() {
+    // Each upload is a day of December and its points. The deadline is the end of the first day.
+    // The worse upload is graded by force, so that only the review can object.
+    for (rule, uploads, is_doubted) in [
+        ("latest", [(1, 9), (2, 5)], false),
+        ("latest", [(1, 5), (2, 9)], true),
+        ("latest", [(1, 9), (9, 5)], true),
+        ("on-time", [(1, 5), (2, 9)], false),
+        ("on-time", [(1, 0), (2, 9)], true),
+        ("on-time", [(1, 9), (2, 5)], true),
+        ("best", [(1, 9), (2, 5)], true),
+        ("best", [(1, 5), (2, 9)], true),
+    ] {
+        let class = TestClass::new(TWO_STUDENT_ROSTER);
+        for (day, points) in uploads {
+            class.submit_to_blackboard("abell", &format!("2026-12-0{day}-20-00-00"), points);
+        }
+        // The ledger lists the newer upload first.
+        sabotage::POSITION.set(Some(usize::from(uploads[0].1 < uploads[1].1)));
+        let args = [&LATE_RULE_ARGS[..], &["--attempt", rule]].concat();
+        let (output, _) = class.run_capturing_output(&class.add_usual_args(&args));
+        sabotage::POSITION.set(None);
+        let has_doubt = output.contains("another upload earns more");
+        assert_eq!(has_doubt, is_doubted, "{rule} {uploads:?}");
+    }
 }

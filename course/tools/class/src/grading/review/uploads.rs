@@ -206,47 +206,64 @@ impl GradeReview<'_> {
         })
     }
 
+    /// Returns whether `--attempt` keeps `other` from counting, even if it earns more than `graded`.
+    ///
+    /// Suppose that a student uploads 9 points' worth on time, and 5 points' worth a day late.
+    /// `latest` rules the first upload out, because the second replaces it. `on-time` rules the
+    /// second out, because the first is the last real attempt in time. `best` rules out neither.
     fn is_ruled_out_by_rule(&self, other: &Attempt, graded: &Attempt) -> bool {
-        let lab = self.lab;
-        let policy = self.policy;
-        let is_late = |attempt: &Attempt| attempt.late_finding.lateness.is_late();
-        // A commit that leaves the solution as it was does not replace the work on another branch.
-        let is_repeat = |newer: &Attempt, older: &Attempt| {
-            let is_original =
-                |one: &Attempt| older.is_newer_than(one) && one.has_same_code(newer, lab);
-            older.decision == Decision::OtherBranch && self.record.attempts.iter().any(is_original)
-        };
-        let replaces = |newer: &Attempt, older: &Attempt| {
-            newer.is_newer_than(older)
-                && !is_withdrawn(newer)
-                && newer.decision != Decision::StaffCommit
-                && !policy.is_too_late(newer.late_finding.lateness)
-                && (!newer.contents(lab).is_rejected() || !newer.unused_code(lab).is_empty())
-                && !is_repeat(newer, older)
-        };
         let mut attempts = self.record.attempts.iter();
+        let was_set_aside = matches!(
+            other.decision,
+            Decision::OtherBranch | Decision::StaffCommit
+        );
         match self.record.rule {
             None | Some(AttemptRule::Best) => false,
-            Some(AttemptRule::OnTime)
-                if matches!(
-                    other.decision,
-                    Decision::OtherBranch | Decision::StaffCommit
-                ) && !is_late(other) =>
-            {
-                attempts.any(|newer| !is_late(newer) && replaces(newer, other))
+            Some(AttemptRule::Latest) => attempts.any(|newer| self.replaces(newer, other)),
+            Some(AttemptRule::OnTime) if was_set_aside && !is_late(other) => {
+                attempts.any(|newer| !is_late(newer) && self.replaces(newer, other))
             }
-            Some(AttemptRule::Latest) => attempts.any(|newer| replaces(newer, other)),
-            Some(AttemptRule::OnTime) => {
-                let is_later_on_time = |newer: &Attempt| {
-                    !is_late(newer)
-                        && replaces(newer, graded)
-                        && !newer.has_same_code(graded, lab)
-                        && !self.find_original(newer).is_some_and(is_late)
-                };
-                !is_late(graded) && self.tests.passes_first_test && !attempts.any(is_later_on_time)
-            }
+            Some(AttemptRule::OnTime) => self.is_last_real_attempt_in_time(graded),
         }
     }
+
+    fn is_last_real_attempt_in_time(&self, graded: &Attempt) -> bool {
+        let is_later_solution_in_time = |newer: &Attempt| {
+            !is_late(newer)
+                && self.replaces(newer, graded)
+                && !newer.has_same_code(graded, self.lab)
+                && !self.find_original(newer).is_some_and(is_late)
+        };
+        !is_late(graded)
+            && self.tests.passes_first_test
+            && !self.record.attempts.iter().any(is_later_solution_in_time)
+    }
+
+    /// Returns whether the student meant `newer` to take the place of `older`.
+    fn replaces(&self, newer: &Attempt, older: &Attempt) -> bool {
+        let is_accepted = !is_withdrawn(newer)
+            && newer.decision != Decision::StaffCommit
+            && !self.policy.is_too_late(newer.late_finding.lateness);
+        newer.is_newer_than(older)
+            && is_accepted
+            && self.may_have_code(newer)
+            && !self.only_repeats_code_before_branch(newer, older)
+    }
+
+    fn may_have_code(&self, attempt: &Attempt) -> bool {
+        !attempt.contents(self.lab).is_rejected() || !attempt.unused_code(self.lab).is_empty()
+    }
+
+    /// Returns whether `older` is on another branch, and `newer` has a solution from before it.
+    fn only_repeats_code_before_branch(&self, newer: &Attempt, older: &Attempt) -> bool {
+        let is_original =
+            |one: &Attempt| older.is_newer_than(one) && one.has_same_code(newer, self.lab);
+        older.decision == Decision::OtherBranch && self.record.attempts.iter().any(is_original)
+    }
+}
+
+fn is_late(attempt: &Attempt) -> bool {
+    attempt.late_finding.lateness.is_late()
 }
 
 /// Returns the line of `corrections.csv` that chooses `attempt` for grading, if any.

@@ -198,7 +198,7 @@ pub(super) fn infer_verdicts(
     let accepting = best
         .map(|(form, _)| *form)
         .filter(|form| carries_verdict(form, &evidence, has_unknown_rpcs))
-        .filter(|form| is_proven_to_accept(kind, form, &evidence));
+        .filter(|form| appears_to_accept(kind, form, &evidence));
     let mut verdicts = Vec::new();
     for (&form, counts) in &evidence {
         let never_elects = counts.failed_election_count >= MIN_REPLIES_IN_FAILED_ELECTIONS
@@ -250,44 +250,73 @@ fn carries_verdict(form: &Form, evidence: &EvidenceByForm<'_>, has_unknown_rpcs:
     }
 }
 
-/// Whether the evidence proves that replies of this `form` accept the request.
+/// Whether the evidence shows that replies of this `form` accept the request.
 ///
-/// A buggy server may send such a reply when it should have rejected the request. That is tolerated
-/// if the solution has another form that rejects.
-fn is_proven_to_accept(kind: RpcKind, form: &Form, evidence: &EvidenceByForm<'_>) -> bool {
+/// Suppose that `Stored` answered 20 requests that had to be accepted, and `Refused` answered 3 that
+/// had to be rejected. `Stored` then accepts, because it is distinct from a rejection, nothing
+/// contradicts that, and no other form has nearly as much evidence.
+fn appears_to_accept(kind: RpcKind, form: &Form, evidence: &EvidenceByForm<'_>) -> bool {
     let counts = evidence[form];
-    let others = || evidence.iter().filter(|(other, _)| **other != form);
+    let other_forms = evidence.iter().filter(|(other, _)| **other != form);
+    let others: Vec<FormEvidence> = other_forms.map(|(_, counts)| *counts).collect();
+    counts.must_accept_count > 0
+        && !is_acceptance_contradicted(counts, &others)
+        && is_distinct_from_rejection(kind, form, counts, &others)
+        && (kind == RpcKind::Vote || has_clear_lead(counts, &others))
+}
+
+/// A buggy follower may reject what it had to accept, so the reply's name and the leader's behavior
+/// must agree.
+fn is_acceptance_contradicted(counts: FormEvidence, others: &[FormEvidence]) -> bool {
+    let advances_more =
+        |other: &FormEvidence| other.leader_advanced_count > counts.leader_advanced_count;
+    counts.named_flag == Some(false) || others.iter().any(advances_more)
+}
+
+fn has_clear_lead(counts: FormEvidence, others: &[FormEvidence]) -> bool {
+    let runner_up = others.iter().map(FormEvidence::acceptance_score).max();
+    let runner_up = runner_up.unwrap_or(0).max(MIN_RUNNER_UP_EVIDENCE);
+    counts.acceptance_score() > MIN_EVIDENCE_RATIO * runner_up
+}
+
+/// Whether a rejection would have another form than this one.
+///
+/// A buggy server may send this form when it should have rejected the request. That is tolerated if
+/// the solution has another form that rejects.
+fn is_distinct_from_rejection(
+    kind: RpcKind,
+    form: &Form,
+    counts: FormEvidence,
+    others: &[FormEvidence],
+) -> bool {
     let is_never_rejecting = counts.rejection_score() == 0;
+    let has_rejecting_form = others.iter().any(|other| other.rejection_score() > 0);
+    if may_have_verdict_in_integer(kind, form, counts) {
+        // The integer is not the verdict if another form rejects a request of the current term.
+        // An enum has its verdict in the variant, unless only one variant is in use.
+        let rejects_in_same_term = |other: &FormEvidence| {
+            form.is_enum
+                || other.must_reject_count > 0
+                || other.leader_backed_up_count > other.acceptance_score()
+        };
+        (is_never_rejecting && others.iter().any(rejects_in_same_term))
+            || (form.is_enum && has_rejecting_form)
+    } else {
+        // A reply that reports the end of the request acknowledges it, even if it was stale.
+        let reports_end = form.has_nonzero_integer && counts.must_reject_count == 0;
+        is_never_rejecting || reports_end || has_rejecting_form
+    }
+}
+
+/// Whether replies of this `form` may accept or reject, depending on the value of an integer.
+fn may_have_verdict_in_integer(kind: RpcKind, form: &Form, counts: FormEvidence) -> bool {
     // An integer that is 0 even after new entries were accepted says nothing about them.
     // Neither does one that always follows from the request in the same way.
     let is_predictable =
         !form.has_nonzero_integer || counts.distances.is_some_and(|(low, high)| low == high);
     let is_constant_vote = kind == RpcKind::Vote && !form.has_nonzero_integer;
-    let may_have_verdict_in_integer = form.has_other_integer
-        && !(is_predictable && (counts.leader_advanced_count > 0 || is_constant_vote));
-    let is_distinct = if may_have_verdict_in_integer {
-        // The integer is not the verdict if another form rejects a request of the current term.
-        // An enum has its verdict in the variant, unless only one variant is in use.
-        let rejects = |(_, other): (_, &FormEvidence)| {
-            form.is_enum
-                || other.must_reject_count > 0
-                || other.leader_backed_up_count > other.acceptance_score()
-        };
-        (is_never_rejecting && others().any(rejects))
-            || (form.is_enum && others().any(|(_, other)| other.rejection_score() > 0))
-    } else {
-        // A reply that reports the end of the request acknowledges it, even if it was stale.
-        let reports_end = form.has_nonzero_integer && counts.must_reject_count == 0;
-        is_never_rejecting || reports_end || others().any(|(_, other)| other.rejection_score() > 0)
-    };
-    let runner_up = others().map(|(_, other)| other.acceptance_score()).max();
-    let is_clear = kind == RpcKind::Vote
-        || counts.acceptance_score()
-            > MIN_EVIDENCE_RATIO * runner_up.unwrap_or(0).max(MIN_RUNNER_UP_EVIDENCE);
-    // A buggy follower may reject what it had to accept, so the leader's behavior must agree.
-    let is_contradicted = counts.named_flag == Some(false)
-        || others().any(|(_, other)| other.leader_advanced_count > counts.leader_advanced_count);
-    counts.must_accept_count > 0 && !is_contradicted && is_distinct && is_clear
+    form.has_other_integer
+        && !(is_predictable && (counts.leader_advanced_count > 0 || is_constant_vote))
 }
 
 /// Adds the evidence from replies to RequestVote. A reply must have granted the vote if a leader
@@ -437,5 +466,49 @@ fn update_highest_received_index(received: &mut BTreeMap<usize, u64>, rpc: &Raft
     if rpc.may_carry_entries() {
         let highest = received.entry(rpc.to).or_default();
         *highest = (*highest).max(rpc.last_index().unwrap_or(u64::MAX));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the evidence for a form, from the requests that had to be accepted, after which the
+    /// leader advanced, and that had to be rejected.
+    fn count([must_accept, advanced, must_reject]: [usize; 3]) -> FormEvidence {
+        FormEvidence {
+            must_accept_count: must_accept,
+            leader_advanced_count: advanced,
+            must_reject_count: must_reject,
+            ..FormEvidence::default()
+        }
+    }
+
+    #[test]
+    fn a_form_accepts_only_with_clear_and_consistent_evidence() {
+        for (case, has_integer, own, other, expected) in [
+            ("plain", false, [20, 20, 0], [0, 0, 3], true),
+            ("never required", false, [0, 20, 0], [0, 0, 3], false),
+            ("a short run", false, [2, 2, 0], [0, 0, 3], false),
+            ("a close second", false, [20, 20, 0], [15, 15, 0], false),
+            ("the leader disagrees", false, [20, 0, 0], [0, 1, 3], false),
+            ("a buggy follower", false, [20, 20, 1], [0, 0, 3], true),
+            ("it also rejects", false, [20, 20, 1], [0, 0, 0], false),
+            ("an integer may reject", true, [20, 20, 0], [0, 0, 0], false),
+            ("another form rejects", true, [20, 20, 0], [0, 0, 3], true),
+        ] {
+            let form = Form {
+                has_other_integer: has_integer,
+                has_nonzero_integer: has_integer,
+                ..Form::default()
+            };
+            let other_form = Form {
+                parts: vec!["Refused".to_string()],
+                ..Form::default()
+            };
+            let evidence = BTreeMap::from([(&form, count(own)), (&other_form, count(other))]);
+            let accepts = appears_to_accept(RpcKind::Append, &form, &evidence);
+            assert_eq!(accepts, expected, "{case}");
+        }
     }
 }
