@@ -25,6 +25,7 @@ mod run_options;
 mod runner;
 mod seed_runner;
 mod seed_search;
+mod selected_tests;
 mod skipped;
 mod temp_dir;
 mod test_binary;
@@ -46,16 +47,12 @@ use crate::failure_memory::FailureMemory;
 use crate::terminal::{divert_test_output, write_stdout, write_test_output};
 use crate::test::Test;
 use anyhow::Result;
-use arguments::Arguments;
+use arguments::{Arguments, Caller};
 use cargo_command::CargoCommand;
 use lab::{Lab, LabPart};
-use libtest::{FinishedCase, OutputFormat, TestCase};
-use outcome_log::OutcomeLog;
-use parking_lot::Mutex;
-use real_time_runner::{RealTimeRunner, RealTimeTests};
-use seed_runner::SeedRunner;
+use libtest::OutputFormat;
+use selected_tests::{Selection, run_selected};
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// The exit code if a filter matches no test. cargo-nextest uses the same code.
@@ -96,8 +93,7 @@ pub(crate) fn run(
         eprint!("{filter_errors}");
         return Ok(ExitCode::from(NO_MATCH_EXIT_CODE));
     }
-    let is_make_sim = arguments.outcomes_file.is_some();
-    let student_lab = lab_under_test().filter(|_| !is_make_sim);
+    let student_lab = lab_under_test().filter(|_| arguments.caller == Caller::User);
     if student_lab == Some(Lab::Three)
         && CargoCommand::from_parent_process().is_some_and(|cargo| cargo.is_plain())
         && !first_task::check_raft_elects_a_leader()?
@@ -114,76 +110,27 @@ pub(crate) fn run(
         simulation.first_seed = Some(TOOL_TEST_SEED);
     }
 
-    let max_simulations = job_limit::max_simulations(&environment);
-    // With a single worker, `libtest` may print each test's name before the test runs, on the line
-    // where the progress of simulations is shown.
-    let workers = if is_simulated {
-        max_simulations.max(2)
-    } else {
-        1
+    let selection = Selection {
+        names: &names,
+        real_time_count: if is_simulated { 0 } else { tests.len() },
+        selected: &selected,
     };
-    let seed_runner = SeedRunner::new(
-        None,
-        RunOptions {
-            first_seeds: arguments.first_seeds.clone(),
-            ..RunOptions::default()
-        },
-        environment.clone(),
-        simulation,
-        selected.len(),
-        max_simulations,
-    )?;
-
-    let outcome_log = match &arguments.outcomes_file {
-        Some(path) => Some(Arc::new(OutcomeLog::create(
-            path,
-            arguments.is_after_failure,
-        )?)),
-        None => None,
-    };
-    let (real_time_names, simulated_names) =
-        names.split_at(if is_simulated { 0 } else { tests.len() });
-    let is_executed = |name: &&str| {
-        selected.contains(name) && arguments.libtest.executes(skipped::is_skipped(name))
-    };
-    let real_time_runner = Arc::new(RealTimeRunner::start(RealTimeTests {
-        names: real_time_names
-            .iter()
-            .copied()
-            .filter(is_executed)
-            .collect(),
-        binary: None,
-        options: RunOptions::default(),
+    let results = run_selected(
+        &arguments,
         environment,
+        simulation,
+        selection,
         default_limit,
-    })?);
-    let real_time_outcomes = Arc::new(Mutex::new(Vec::new()));
-    let mut cases = Vec::new();
-    for name in real_time_names {
-        cases.push(real_time_case(
-            name,
-            real_time_runner.clone(),
-            real_time_outcomes.clone(),
-        ));
-    }
-    let mut simulated_names = simulated_names.to_vec();
-    simulated_names.sort_by_key(|name| !arguments.first_seeds.contains_key(*name));
-    for name in simulated_names {
-        cases.push(seed_runner.test_case(name, outcome_log.clone()));
-    }
-    skipped::mark_ignored(&mut cases);
-
-    let run_cases = || libtest::run(&arguments.libtest, cases, &selected, workers);
-    let mut has_failed = seed_runner.progress.show_while(is_simulated, run_cases);
-    let simulated_outcomes = seed_runner.take_outcomes();
+    )?;
+    let mut has_failed = results.has_failed;
     // `make sim` has a summary of its own, and a list must contain only tests.
-    if !is_make_sim && !arguments.libtest.list {
+    if arguments.caller == Caller::User && !arguments.libtest.list {
         skipped::print_reason(&selected);
-        print_replay_instructions(&real_time_outcomes.lock());
-        print_replay_instructions(&simulated_outcomes);
+        print_replay_instructions(&results.real_time_outcomes);
+        print_replay_instructions(&results.simulated_outcomes);
     }
     if let Some(seed) = replayed_seed {
-        eprint!("{}", passed_replay_note(seed, &simulated_outcomes));
+        eprint!("{}", passed_replay_note(seed, &results.simulated_outcomes));
     }
     if lab::HAS_MAKE && student_lab.is_some() && has_failed && arguments.filters.is_empty() {
         eprintln!("note: to see only the first graded test that fails, run: make next");
@@ -293,27 +240,6 @@ fn no_match_error(filter: &str, package: &str, names: &[&str]) -> String {
         error += &format!("  cargo test -p {package} {name}\n");
     }
     error
-}
-
-/// Returns a case that waits for the next test of `runner`, and adds its outcome to `outcomes`.
-fn real_time_case(
-    name: &'static str,
-    runner: Arc<RealTimeRunner>,
-    outcomes: Arc<Mutex<Vec<TestOutcome>>>,
-) -> TestCase {
-    TestCase::new(name, move || {
-        // This sets the test apart from the last one, or ends the line that names it.
-        write_test_output(b"\n");
-        let finished = runner.finish_next_test();
-        let outcome = finished.outcome;
-        assert_eq!(
-            outcome.test, name,
-            "the cases must run in the runner's order"
-        );
-        let case = FinishedCase::new(&outcome, finished.duration);
-        outcomes.lock().push(outcome);
-        case
-    })
 }
 
 #[cfg(test)]

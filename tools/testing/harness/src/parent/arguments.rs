@@ -115,8 +115,19 @@ const UNSUPPORTED_OPTIONS: [UnsupportedOptions; 10] = [
     },
 ];
 
+/// Who started the test binary.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Caller {
+    /// A user, directly or through cargo, an editor or a script.
+    #[default]
+    User,
+    /// `make sim`, which passes [`OUTCOMES_OPTION`] and prints a summary of its own.
+    MakeSim,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Arguments {
+    pub(super) caller: Caller,
     pub(super) filters: Vec<String>,
     pub(super) help: bool,
     /// The value of [`OUTCOMES_OPTION`].
@@ -195,6 +206,7 @@ impl Arguments {
                 );
             }
             OUTCOMES_OPTION => {
+                self.caller = Caller::MakeSim;
                 self.outcomes_file = Some(take_value()?.into());
                 self.libtest.omits_failure_list = true;
                 self.libtest.aligns_results = true;
