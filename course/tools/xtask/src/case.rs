@@ -3,6 +3,7 @@
 //! `course/CONTRIBUTING.md` describes their directives.
 
 mod directive;
+mod edit;
 mod script;
 mod solution;
 

@@ -208,7 +208,7 @@ pub fn apply_solution(repository: &Repository, shell: &Shell, solution: &Solutio
     run_commands(repository, shell, solution)
 }
 
-/// Applies the solution's base, its own files and its diff.
+/// Applies the solution's base, its own files, its diff and its edits.
 pub fn apply_sources(repository: &Repository, shell: &Shell, solution: &Solution) -> Result<()> {
     if let Base::Solution(base) = &solution.base {
         apply_solution(repository, shell, repository.solution(base)?)?;
@@ -219,7 +219,8 @@ pub fn apply_sources(repository: &Repository, shell: &Shell, solution: &Solution
             shell.write_file(path.strip_prefix(&folder)?, fs::read(&path)?)?;
         }
     }
-    apply_diff(shell, solution)
+    apply_diff(shell, solution)?;
+    solution.edits.iter().try_for_each(|edit| edit.apply(shell))
 }
 
 /// Applies only the solution's own diff.

@@ -1,11 +1,12 @@
 //! A `.check` file: commands, and what they must print.
 
 use super::directive::{Directive, parse_directives, set_once};
+use super::edit::Edit;
 use crate::output::compile_regex;
 use anyhow::{Context as _, Result, bail, ensure};
 
-const KEYWORDS: [&str; 11] = [
-    "What", "Needs", "Base", "Set", "Type", "Refused", "Start", "Until", "Prints", "Lacks",
+const KEYWORDS: [&str; 12] = [
+    "What", "Needs", "Base", "Set", "Edit", "Type", "Refused", "Start", "Until", "Prints", "Lacks",
     "Replays",
 ];
 
@@ -27,6 +28,7 @@ pub enum Step {
         name: String,
         value: String,
     },
+    Edit(Edit),
     Command {
         line: String,
         expectation: Expectation,
@@ -101,6 +103,7 @@ impl Parser {
                     value: value.to_string(),
                 });
             }
+            "Edit" => self.steps.push(Step::Edit(Edit::parse(&value)?)),
             "Type" => self.add_command(value, Expectation::Succeeds),
             "Refused" => self.add_command(value, Expectation::Fails),
             "Start" => self.started_line = Some(value),

@@ -1,12 +1,13 @@
 //! A `.patch` file: a solution of the lab, whose header states what the lab must make of it.
 
 use super::directive::{Directive, parse_directives, set_once};
+use super::edit::Edit;
 use crate::output::{Output, compile_regex};
 use anyhow::{Context as _, Result, bail, ensure};
 use std::path::{Path, PathBuf};
 
 const DEFAULT_BASE: &str = "right/frozen";
-const COMMON_KEYWORDS: [&str; 5] = ["What", "Source", "Base", "Workspace", "Do"];
+const COMMON_KEYWORDS: [&str; 6] = ["What", "Source", "Base", "Workspace", "Edit", "Do"];
 
 #[derive(Default)]
 pub struct Solution {
@@ -17,7 +18,9 @@ pub struct Solution {
     pub base: Base,
     /// The diff, which may be empty.
     pub diff: String,
-    /// Shell commands that run after the diff is applied.
+    /// The edits that follow the diff.
+    pub edits: Vec<Edit>,
+    /// Shell commands that run after the edits.
     pub commands: Vec<String>,
     pub tests: Vec<ListedTest>,
     pub hunt_package: Option<String>,
@@ -131,6 +134,7 @@ impl Solution {
         let words = directive.value.split_whitespace().map(String::from);
         match directive.keyword {
             "Source" => {}
+            "Edit" => self.edits.push(Edit::parse(&value)?),
             "Do" => self.commands.push(value),
             "Run" => self.tests.push(ListedTest::parse(&value)?),
             "Hunt" => {

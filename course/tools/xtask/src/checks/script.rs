@@ -23,6 +23,7 @@ pub fn run_script(context: &Context<'_>, name: &str, script: &Script) -> Result<
                 context.shell.set_var("CARGO_MANIFEST_DIR", clone);
             }
             Step::SetVariable { name, value } => context.shell.set_var(name, value),
+            Step::Edit(edit) => edit.apply(&context.shell)?,
             Step::Command {
                 line,
                 expectation,

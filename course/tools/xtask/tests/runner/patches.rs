@@ -167,6 +167,8 @@ fn a_solution_must_apply() {
     };
     check(DIFF).assert_passes();
     check("Do: echo broken >raft/src/raft.rs").assert_passes();
+    check("Edit: raft/src/raft.rs s/correct/broken/").assert_passes();
+    check("Edit: raft/src/raft.rs s/renamed/broken/").assert_fails("changes nothing");
     check("Do: false").assert_fails("this command failed: false");
     check(&DIFF.replace("correct", "other")).assert_fails("does not apply");
 }

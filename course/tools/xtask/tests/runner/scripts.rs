@@ -68,6 +68,18 @@ fn base_gives_a_fresh_clone() {
 }
 
 #[test]
+fn edit_must_change_its_file() {
+    let check_edit = |script: &str| {
+        let edit = format!("Base: right/frozen\nEdit: raft/src/raft.rs {script}\n");
+        check(&format!(
+            "{edit}Type: cat raft/src/raft.rs\nPrints: 'a bug'"
+        ))
+    };
+    check_edit("s/correct/'a bug'/").assert_passes();
+    check_edit("s/renamed/'a bug'/").assert_fails("changes nothing in raft/src/raft.rs");
+}
+
+#[test]
 fn a_malformed_file_is_rejected() {
     for (directives, message) in [
         (
