@@ -14,7 +14,7 @@ use std::fmt;
 const SAMPLE_SEED_COUNT: u64 = 4;
 const SOAK_SEED_COUNT: u64 = 24;
 /// The seeds for the plain design. They are fixed, because a rate in a few runs varies by chance.
-const PLAIN_SEEDS: [u64; 3] = [1, 2, 3];
+const PLAIN_SEEDS: [u64; 3] = [7, 8, 9];
 
 /// The parts of the recording that can overflow, as `record` names them.
 const BUFFERS: [&str; 3] = ["rpcs", "payloads", "events"];
