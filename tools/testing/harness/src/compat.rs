@@ -165,9 +165,14 @@ impl StallGuard {
 }
 
 #[doc(hidden)]
-#[derive(Clone, Copy)]
-#[non_exhaustive]
-pub struct ServerThreads;
+pub use server_threads::ServerThreads;
+
+mod server_threads {
+    /// The threads of one server, which the harness no longer tells from those of another.
+    #[derive(Clone, Copy)]
+    #[non_exhaustive]
+    pub struct ServerThreads;
+}
 
 impl ServerThreads {
     #[doc(hidden)]
