@@ -158,6 +158,8 @@ fn report_json(
     let trace = input.story.trace.as_ref();
     let trace_events = trace.map(TraceTable::to_events);
     let events = trace_events.as_ref().unwrap_or(&input.story.events);
+    let all_events = Vec::from_iter(&input.story.events);
+    let omitted_count = input.story.count_omitted(&all_events);
     let diagnosis = input.story.diagnosis.as_ref();
     let undiagnosed = failure.map(|failure| Failure {
         diagnosis: None,
@@ -191,7 +193,7 @@ fn report_json(
         "focus": analysis.focus.map(focus_json),
         // The event history, and the number of events that it omits.
         "story": events.iter().map(event_json).collect::<Vec<Value>>(),
-        "storyLeftOut": input.story.omitted_events,
+        "storyLeftOut": omitted_count.lower_bound(),
         // If "story" is the trace of an operation, its table. Otherwise null.
         "trace": trace.map(|trace| json!({
             "heading": trace.heading,

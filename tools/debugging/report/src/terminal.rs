@@ -1,9 +1,11 @@
 //! Formats the parts of a failure message that are printed in the terminal.
 
+use crate::analysis::coverage::Count;
 use crate::analysis::inference::Analysis;
 use crate::analysis::text::{format_seconds, format_time, wrap_line};
 use crate::event_history::EventHistory;
 use crate::event_history::event::{Anchor, Event};
+use crate::event_history::verification::{VERIFY_ENV_VAR, verify};
 use crate::explain::client_requests::return_time;
 use record::Invocation;
 use std::collections::HashSet;
@@ -99,6 +101,12 @@ pub fn format_event_history(
         Some(trace) if !history.are_events_hidden => format!("\n{trace}"),
         _ => format_events(history, &select_events(history)),
     };
+    if std::env::var_os(VERIFY_ENV_VAR).is_some() {
+        text += &match verify_printed_events(analysis, history) {
+            Ok(count) => format!("\nverified events: {count}"),
+            Err(problem) => format!("\nunfaithful events: {problem}"),
+        };
+    }
     if history.needs_naming_hints {
         text += "\nSome RPCs could not be read, so fewer bugs can be diagnosed. See \
                  docs/reference/diagnoses.md.";
@@ -118,6 +126,17 @@ pub fn format_event_history(
         }
     }
     text
+}
+
+/// Compares what [`format_event_history`] prints with the recording. Returns the number of recorded
+/// events that it has to account for.
+pub(crate) fn verify_printed_events(
+    analysis: &Analysis<'_>,
+    history: &EventHistory,
+) -> Result<usize, String> {
+    let events = select_events(history);
+    let omitted_count = history.count_omitted(&events).lower_bound();
+    verify(analysis, history, &events, omitted_count)
 }
 
 /// Returns the events for the terminal. The oldest are left out first, but never the evidence.
@@ -162,8 +181,8 @@ fn format_events(history: &EventHistory, events: &[&Event]) -> String {
 /// Returns the line above the events, which explains the notation that they use.
 fn format_heading(history: &EventHistory, events: &[&Event]) -> String {
     let mut heading = "\nWhat happened before".to_string();
-    if let Some(server) = history.suspect_server {
-        heading += &format!(" on server {server}");
+    if let (Some(server), Some(begin)) = (history.suspect_server(), history.begin()) {
+        heading += &format!(" on server {server}, from {}", format_time(begin));
     }
     let mut remarks = Vec::new();
     if history.evidence().next().is_some() {
@@ -171,11 +190,12 @@ fn format_heading(history: &EventHistory, events: &[&Event]) -> String {
     }
     let mut anchors = events.iter().map(|event| event.anchor);
     if anchors.any(|anchor| matches!(anchor, Anchor::Rpc { .. })) {
-        remarks.push("entries are index/term".to_string());
+        remarks.push("2/1 is index/term".to_string());
     }
-    let omitted_count = history.omitted_events as usize + history.events.len() - events.len();
-    if omitted_count > 0 {
-        remarks.push(format!("{omitted_count} left out"));
+    match history.count_omitted(events) {
+        Count::Exactly(0) => {}
+        Count::Exactly(count) => remarks.push(format!("{count} left out")),
+        Count::AtLeast(count) => remarks.push(format!("{count}+ left out")),
     }
     if !remarks.is_empty() {
         heading += &format!(" ({})", remarks.join("; "));

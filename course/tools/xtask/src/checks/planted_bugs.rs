@@ -1,4 +1,5 @@
 //! A diagnosis must be true of the bug, in any design and however much of the recording is left.
+//! The events and traces must account for everything that was recorded in their scope.
 
 mod bugs;
 
@@ -22,6 +23,9 @@ const DROPPED_PERCENTAGES: [u64; 5] = [10, 30, 50, 70, 90];
 
 const FAILURE_PREFIX: &str = "  ... FAILED after";
 const DIAGNOSIS_PREFIX: &str = "Why: ";
+/// The lines with which `report` answers `REPORT_VERIFY_EVENTS`.
+const VERIFIED_PREFIX: &str = "verified events: ";
+const UNFAITHFUL_PREFIX: &str = "unfaithful events: ";
 /// The starts of the notes that say what the lab does not know.
 const CAVEATS: [&str; 2] = ["this assumes that", "this run does not clear Raft"];
 
@@ -45,6 +49,7 @@ fn check(context: &Context<'_>, first_seed: u64, seed_count: u64) -> Result<()> 
     let mut seeds = first_seed..;
     let mut truncation_count = 0;
     let mut has_lost_diagnosis = false;
+    let mut verified_count = 0;
     println!("  failures with a diagnosis:");
     for bug in BUGS {
         let mut plain = Tally::default();
@@ -79,6 +84,7 @@ fn check(context: &Context<'_>, first_seed: u64, seed_count: u64) -> Result<()> 
         let name = bug.name;
         println!("  {name:26} plain {plain}, random {random}, truncated {truncated}");
         for tally in [plain, random, truncated] {
+            verified_count += tally.verified_count;
             problems.extend(tally.problems);
         }
     }
@@ -88,6 +94,8 @@ fn check(context: &Context<'_>, first_seed: u64, seed_count: u64) -> Result<()> 
         problems.join("\n")
     );
     ensure!(has_lost_diagnosis, "RECORD_DROP_OLDEST had no effect");
+    ensure!(verified_count > 0, "REPORT_VERIFY_EVENTS had no effect");
+    println!("  {verified_count} recorded events are shown, covered by a row or counted");
     Ok(())
 }
 
@@ -98,7 +106,7 @@ fn select<T: Copy>(choices: &[T], number: u64) -> T {
 fn test_command(bug: &Bug, seed: u64) -> String {
     let (package, test) = select(bug.tests, seed);
     format!(
-        "PLANTED_BUG={} LAB_SIM=1 LAB_SEED={seed} \
+        "REPORT_VERIFY_EVENTS=1 PLANTED_BUG={} LAB_SIM=1 LAB_SEED={seed} \
          cargo test -q -p {package} --test test_test -- --exact {test}",
         bug.name
     )
@@ -109,6 +117,8 @@ fn test_command(bug: &Bug, seed: u64) -> String {
 struct Tally {
     failed_count: usize,
     diagnosed_count: usize,
+    /// The number of recorded events that the failures were found to account for.
+    verified_count: usize,
     /// Each false statement, with the command that printed it.
     problems: Vec<String>,
 }
@@ -129,6 +139,9 @@ impl Tally {
         let message = Output::from_text(message.unwrap_or_default());
         self.failed_count += 1;
         self.diagnosed_count += usize::from(message.text_after(DIAGNOSIS_PREFIX).is_some());
+        if let Some(count) = message.text_after(VERIFIED_PREFIX) {
+            self.verified_count += count.parse::<usize>()?;
+        }
         for line in find_false_lines(bug, &message.text)? {
             self.problems.push(format!("{line}\n    {command}"));
         }
@@ -146,7 +159,8 @@ impl fmt::Display for Tally {
     }
 }
 
-/// Returns the lines that name another bug, blame another package, or are a second diagnosis.
+/// Returns the lines that name another bug, blame another package, are a second diagnosis, or say
+/// that the events differ from the recording.
 fn find_false_lines<'a>(bug: &Bug, message: &'a str) -> Result<Vec<&'a str>> {
     let true_diagnosis = compile_regex(&format!("^({})", bug.diagnoses))?;
     let own_path = compile_regex(&format!(r"\b{}/", bug.package))?;
@@ -161,7 +175,7 @@ fn find_false_lines<'a>(bug: &Bug, message: &'a str) -> Result<Vec<&'a str>> {
         } else if let Some(place) = line.strip_prefix("  look in: ") {
             own_path.is_match(place)
         } else {
-            continue;
+            !line.starts_with(UNFAITHFUL_PREFIX)
         };
         if !is_true {
             false_lines.push(line);
@@ -207,6 +221,7 @@ mod tests {
             ("", "Why: lost entry."),
             (true_lines, "Why: double vote."),
             (true_lines, "Also seen: lost entry."),
+            (true_lines, "unfaithful events: 3 events have no row"),
             (true_lines, "  look in: the server (kvraft/src)"),
         ] {
             let message = format!("{before}{line}");

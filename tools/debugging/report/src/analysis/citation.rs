@@ -22,7 +22,7 @@ pub(crate) struct Citation {
 }
 
 /// The kinds of entries in a recording. One without a number is identified by its time and server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Entry {
     /// A stage of the RPC with this number.
     Rpc(usize, RpcStage),

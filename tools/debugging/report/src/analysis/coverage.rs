@@ -49,6 +49,12 @@ pub(crate) enum Count {
 }
 
 impl Count {
+    /// Returns the number that is known to have happened.
+    pub(crate) fn lower_bound(self) -> usize {
+        let (Count::Exactly(count) | Count::AtLeast(count)) = self;
+        count
+    }
+
     /// Whether it is certain that it never happened.
     pub(crate) fn is_zero(self) -> bool {
         self == Count::Exactly(0)

@@ -2,6 +2,7 @@
 
 use super::EventHistory;
 use super::event::{Anchor, Event};
+use super::story::topic;
 use super::wording::{describe_first_decode, describe_last_persist, describe_wakeup, rpc_id};
 use record::{CallSite, Focus};
 
@@ -40,8 +41,13 @@ impl EventHistory {
             if is_in_solution(&new) {
                 // The story may have the same call in other words.
                 self.events.retain(|event| {
-                    event.is_required() || (event.at, event.anchor) != (new.at, new.anchor)
+                    let is_same = event.entries.len() == 1 && event.entries == new.entries;
+                    event.is_required() || !is_same
                 });
+                for entry in &new.entries {
+                    self.omitted_entries
+                        .retain(|omitted| topic(*omitted) != topic(*entry));
+                }
                 self.events.push(new);
             }
         }
@@ -80,7 +86,7 @@ impl EventHistory {
         for call in &mut calls {
             call.is_evidence = true;
         }
-        if let Some(server) = self.suspect_server.filter(|_| self.is_on_suspect_server) {
+        if let Some(server) = self.suspect_server().filter(|_| self.is_on_suspect_server) {
             calls.extend(record::last_wakeup().map(|wakeup| describe_wakeup(server, wakeup)));
         }
         calls
@@ -105,7 +111,20 @@ fn describe_place(event: &Event, describe: CallSiteFormatter) -> Option<String> 
             let location = describe(record::apply_wakeups(id)?.wakeup.site, MAX_SEND_CALLERS)?;
             Some(format!("this or an earlier entry was sent at {location}"))
         }
-        (Anchor::Message(_), site) => describe(site?, MAX_HELPER_CALLERS),
-        (_, site) => describe(site?, MAX_SEND_CALLERS),
+        (Anchor::Message(_), _) => describe_common_place(event, MAX_HELPER_CALLERS, describe),
+        _ => describe_common_place(event, MAX_SEND_CALLERS, describe),
     }
+}
+
+/// Describes the call site of `event`, with as many callers as all of its calls have in common.
+fn describe_common_place(
+    event: &Event,
+    max_callers: usize,
+    describe: CallSiteFormatter,
+) -> Option<String> {
+    (0..=max_callers).rev().find_map(|callers| {
+        let place = describe(event.call_site?, callers)?;
+        let is_same = |site: &&CallSite| describe(site, callers).as_ref() == Some(&place);
+        event.other_call_sites.iter().all(is_same).then_some(place)
+    })
 }

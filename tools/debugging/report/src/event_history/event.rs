@@ -1,5 +1,7 @@
 //! One line of the event history, and its link to the timeline in the failure report.
 
+use super::summary::Summary;
+use crate::analysis::citation::Citation;
 use record::{CallSite, Focus};
 use std::time::Duration;
 
@@ -11,6 +13,10 @@ pub(crate) struct Event {
     /// effect ended before the failure began is omitted from the history.
     pub(super) until: Duration,
     pub(crate) description: String,
+    /// The entries of the recording that the line stands for. A fault has none.
+    pub(super) entries: Vec<Citation>,
+    /// What those entries have in common, if there are several.
+    pub(super) summary: Option<Summary>,
     pub(crate) anchor: Anchor,
     /// The server whose code was running, if any.
     pub(crate) server: Option<usize>,
@@ -28,6 +34,8 @@ pub(crate) struct Event {
     pub(super) called_function: Option<&'static str>,
     /// The backtrace of the call that the event reports, if it was recorded.
     pub(super) call_site: Option<&'static CallSite>,
+    /// The backtraces of the earlier calls, if the line stands for several.
+    pub(super) other_call_sites: Vec<&'static CallSite>,
     /// The places in the student's code, such as "raft/src/raft.rs:412 in request_vote".
     pub(crate) source_locations: Vec<String>,
 }
@@ -63,6 +71,8 @@ impl Event {
             at,
             until: Duration::MAX,
             description: description.into(),
+            entries: Vec::new(),
+            summary: None,
             anchor,
             server: None,
             index: None,
@@ -72,6 +82,7 @@ impl Event {
             handled_rpc: None,
             called_function: None,
             call_site: None,
+            other_call_sites: Vec::new(),
             source_locations: Vec::new(),
         }
     }
@@ -87,6 +98,11 @@ impl Event {
     /// Whether the event is shown however little room there is.
     pub(crate) fn is_required(&self) -> bool {
         self.is_evidence || self.is_latest_snapshot
+    }
+
+    /// Returns the number of recorded events that the line stands for.
+    pub(crate) fn recorded_count(&self) -> usize {
+        self.entries.len().max(1)
     }
 
     /// Sets the time at which the event's effect ended.

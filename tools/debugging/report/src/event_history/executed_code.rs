@@ -57,7 +57,11 @@ impl EventHistory {
             let line = describe(&label, event_segments(&segments, event), "kvraft/");
             self.executed_code = line.map(ExecutedCode::BeforeFailure);
         } else if let Some(event) = self.main_event() {
-            let line = describe("code that ran", event_segments(&segments, event), "");
+            let label = match event.recorded_count() {
+                1 => "code that ran",
+                _ => "code that ran the last time",
+            };
+            let line = describe(label, event_segments(&segments, event), "");
             event.source_locations.splice(0..0, line);
         }
     }

@@ -1,10 +1,12 @@
 //! Tells what one server did between the last moment at which it was right and the violation.
 //!
-//! This needs no checker, so it also works for a bug that none of them knows.
+//! This needs no checker, so it also works for a bug that none of them knows. Each entry of that
+//! period is in a row of the story, or in its list of omitted entries.
 
 use super::event::Event;
 use super::subject::Subject;
-use super::wording::describe;
+use super::summary::Summary;
+use super::wording::{Detail, describe, describe_all};
 use crate::analysis::citation::{CitableRpc, Citation, Entry};
 use crate::analysis::coverage::Count;
 use crate::analysis::inference::Analysis;
@@ -14,22 +16,31 @@ use record::CallSite;
 use std::collections::HashMap;
 use std::time::Duration;
 
+/// The number of entries that one row can stand for. Each must be decoded, which takes time.
+const MAX_ENTRIES_PER_ROW: usize = 2500;
+
 /// The events of one server's story.
 pub(super) struct Story {
     pub(super) events: Vec<Event>,
-    /// The number of further events for which there was no room.
-    pub(super) omitted_count: usize,
+    /// The entries for which there was no room.
+    pub(super) omitted: Vec<Citation>,
 }
 
-/// Entries that are alike, and that share one line.
-struct Repetition {
+/// An entry of the recording that belongs to the story.
+struct StoryEntry {
+    citation: Citation,
     likeness: Likeness,
-    first_time: Duration,
-    last: Citation,
-    count: usize,
+    /// The entry's term, or the index of a command. See [`Likeness::continues`].
+    sequence_number: u64,
 }
 
-/// What entries must have in common to share a line.
+/// Entries that are alike, in chronological order. They share a row if they have the same words.
+struct Group {
+    likeness: Likeness,
+    citations: Vec<Citation>,
+}
+
+/// What entries must have in common to share a row.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 enum Likeness {
     Rpc {
@@ -41,6 +52,7 @@ enum Likeness {
         is_answered: bool,
         is_granted: Option<bool>,
     },
+    ClientRequest,
     /// The address of the call site, which is shared by all calls from one place.
     Persist(*const CallSite),
     Command {
@@ -57,165 +69,281 @@ enum Likeness {
     Unique(Duration),
 }
 
+/// Which entries get a row if there is no room for all, with the least important first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Importance {
+    /// A story is about Raft. A trace shows the clients' requests.
+    ClientRequest,
+    Routine,
+    Normal,
+}
+
 impl Likeness {
-    fn is_routine(self) -> bool {
+    fn importance(self) -> Importance {
         match self {
+            Likeness::ClientRequest => Importance::ClientRequest,
             Likeness::Rpc {
-                is_heartbeat,
-                is_granted,
+                is_heartbeat: true,
+                is_granted: None | Some(true),
                 ..
-            } => is_heartbeat && is_granted != Some(false),
-            Likeness::State { .. } => true,
-            _ => false,
+            }
+            | Likeness::State { .. } => Importance::Routine,
+            _ => Importance::Normal,
+        }
+    }
+
+    /// Whether an entry with the sequence number `next` may share a row with the `previous` one. A
+    /// range would hide a term that goes down, and an index that is skipped or repeated.
+    fn continues(self, previous: u64, next: u64) -> bool {
+        match self {
+            Likeness::Command { is_applied: true } => next == previous + 1,
+            _ => next >= previous,
         }
     }
 }
 
-/// Tells the story of `subject` in at most `capacity` events. It leaves out the `known` entries,
-/// and it folds no entries across one of the `faults`.
+/// Tells the story of `subject` in at most `capacity` events. It skips the entries of the events
+/// that are already `shown`, and it merges no entries across a restart or one of the `faults`.
 pub(super) fn tell_story(
     analysis: &Analysis<'_>,
     subject: Subject,
-    known: &[Citation],
+    shown: &[Event],
     faults: &[Event],
     capacity: usize,
 ) -> Story {
+    let known = shown.iter().chain(faults).flat_map(|event| &event.entries);
+    let known = Vec::from_iter(known.map(|citation| topic(*citation)));
     let mut entries = collect_rpcs(analysis, subject);
     entries.append(&mut collect_local_entries(analysis, subject.server));
-    entries.retain(|(citation, _)| {
-        (subject.begin..=subject.end).contains(&citation.time())
-            && !known.iter().any(|other| is_same_topic(*citation, *other))
+    entries.retain(|entry| {
+        (subject.begin..=subject.end).contains(&entry.citation.time())
+            && !known.contains(&topic(entry.citation))
     });
-    entries.sort_by_key(|(citation, _)| citation.time());
-    let is_uninterrupted = |(one, _): &(Citation, Likeness), (next, _): &(Citation, Likeness)| {
-        let period = one.time()..next.time();
-        !faults.iter().any(|fault| period.contains(&fault.at))
-    };
-    let chunks = entries.chunk_by(is_uninterrupted);
-    let mut repetitions: Vec<Repetition> = chunks.flat_map(fold).collect();
+    entries.sort_by_key(|entry| entry.citation.time());
 
-    // Routine entries are the first to go, and otherwise the oldest ones.
-    repetitions.sort_by_key(|one| (!one.likeness.is_routine(), one.last.time()));
-    let omitted_count = repetitions.len().saturating_sub(capacity);
-    let mut events: Vec<Event> = repetitions[omitted_count..]
-        .iter()
-        .filter_map(|repetition| repetition.to_event(analysis))
-        .collect();
-    events.sort_by_key(|event| event.at);
-    Story {
-        events,
-        omitted_count,
+    let lives = analysis.servers.lives.iter();
+    let own_lives = lives.filter(|event| event.server == subject.server);
+    let mut breaks = Vec::from_iter(own_lives.map(|event| event.at));
+    breaks.extend(faults.iter().map(|fault| fault.at));
+    breaks.sort();
+    let period_of = |entry: &StoryEntry| breaks.partition_point(|at| *at < entry.citation.time());
+    let periods = entries.chunk_by(|one, next| period_of(one) == period_of(next));
+    let mut groups: Vec<Group> = periods.flat_map(group_entries).collect();
+
+    // Each group needs at least one row, so only the most important ones have to be worded.
+    let mut omitted = Vec::new();
+    groups.sort_by_key(|group| {
+        let last = group.citations.last().map(|last| last.time());
+        (group.likeness.importance(), last)
+    });
+    for group in groups.drain(..groups.len().saturating_sub(capacity)) {
+        omitted.extend(group.citations);
     }
-}
-
-/// Whether two citations refer to the same entry, or to stages of the same RPC.
-fn is_same_topic(one: Citation, other: Citation) -> bool {
-    match (one.entry(), other.entry()) {
-        (Entry::Rpc(number, _), Entry::Rpc(other_number, _)) => number == other_number,
-        _ => one.has_same_entry(other),
-    }
-}
-
-impl Repetition {
-    fn to_event(&self, analysis: &Analysis<'_>) -> Option<Event> {
-        let mut event = describe(analysis, self.last)?;
-        if self.count > 1 {
-            let since = format_time(self.first_time);
-            let count = match self.likeness {
-                Likeness::Rpc { .. } if analysis.coverage.omits_repeats => {
-                    Count::AtLeast(self.count)
-                }
-                _ => Count::Exactly(self.count),
-            };
-            event.description += &format!(" (last of {count} like it since {since})");
+    let mut rows = Vec::new();
+    for group in groups {
+        let likeness = group.likeness;
+        for event in group.into_events(analysis, &mut omitted) {
+            rows.push((likeness, event));
         }
-        Some(event)
     }
+    rows.sort_by_key(|(likeness, event)| (likeness.importance(), event.at));
+    for (_, event) in rows.drain(..rows.len().saturating_sub(capacity)) {
+        omitted.extend(event.entries);
+    }
+    let mut events = Vec::from_iter(rows.into_iter().map(|(_, event)| event));
+    events.sort_by_key(|event| event.at);
+    Story { events, omitted }
+}
+
+/// Identifies an entry of the recording. All stages of an RPC have the same topic.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Topic {
+    Rpc(usize),
+    Other(Entry, Duration, Option<usize>),
+}
+
+pub(super) fn topic(citation: Citation) -> Topic {
+    match citation.entry() {
+        Entry::Rpc(number, _) => Topic::Rpc(number),
+        entry => Topic::Other(entry, citation.time(), citation.server()),
+    }
+}
+
+impl Group {
+    /// Returns a row for each wording among the entries. Adds those without a row to `omitted`.
+    fn into_events(mut self, analysis: &Analysis<'_>, omitted: &mut Vec<Citation>) -> Vec<Event> {
+        let excess = self.citations.len().saturating_sub(MAX_ENTRIES_PER_ROW);
+        omitted.extend(self.citations.drain(..excess));
+        let events = describe_all(analysis, &self.citations, Detail::Mergeable);
+        let mut rows: Vec<(Summary, Vec<Event>)> = Vec::new();
+        for (citation, event) in self.citations.iter().zip(events) {
+            let Some(event) = event else {
+                omitted.push(*citation);
+                continue;
+            };
+            let summary = Summary::new(&event.description);
+            match rows
+                .iter_mut()
+                .find(|(row, _)| row.has_same_words(&summary))
+            {
+                Some((row, members)) => {
+                    row.merge(&summary);
+                    members.push(event);
+                }
+                None => rows.push((summary, vec![event])),
+            }
+        }
+        let is_thinned = analysis.coverage.omits_repeats;
+        let count = |recorded| match self.likeness {
+            Likeness::Rpc { .. } if is_thinned => Count::AtLeast(recorded),
+            _ => Count::Exactly(recorded),
+        };
+        let to_event = |(summary, members): (Summary, Vec<Event>)| match &members[..] {
+            [only] => describe(analysis, only.entries[0]),
+            _ => merge_events(summary, count(members.len()), members),
+        };
+        rows.into_iter().filter_map(to_event).collect()
+    }
+}
+
+/// Creates the row for `members`, of which `summary` is true. It has the time of the last one.
+pub(super) fn merge_events(
+    summary: Summary,
+    count: Count,
+    mut members: Vec<Event>,
+) -> Option<Event> {
+    let since = format_time(members.first()?.at);
+    let entries = members.iter().flat_map(|member| &member.entries);
+    let entries = entries.copied().collect();
+    let mut row = members.pop()?;
+    row.description = format!("{summary} ({count} times since {since})");
+    row.summary = Some(summary);
+    row.entries = entries;
+    for member in members {
+        row.source_locations
+            .retain(|location| member.source_locations.contains(location));
+        if member.called_function != row.called_function {
+            row.called_function = None;
+        }
+        if let Some(site) = member.call_site
+            && !row.other_call_sites.iter().any(|s| std::ptr::eq(*s, site))
+        {
+            row.other_call_sites.push(site);
+        }
+    }
+    Some(row)
 }
 
 /// Cites the last that the subject had seen of each of its RPCs by the end of its period.
-fn collect_rpcs(analysis: &Analysis<'_>, subject: Subject) -> Vec<(Citation, Likeness)> {
+fn collect_rpcs(analysis: &Analysis<'_>, subject: Subject) -> Vec<StoryEntry> {
     let Subject { server, end, .. } = subject;
     let latest = |later: Citation, earlier| if later.time() <= end { later } else { earlier };
-    let classify = |rpc: &RaftRpc, is_sent, peer, is_answered: bool| Likeness::Rpc {
-        kind: rpc.kind,
-        is_sent,
-        peer,
-        is_heartbeat: rpc.is_heartbeat(),
-        is_answered,
-        is_granted: rpc.is_granted.filter(|_| is_answered),
+    let new_entry = |rpc: &RaftRpc, citation, is_sent, peer, is_answered: bool| StoryEntry {
+        citation,
+        likeness: Likeness::Rpc {
+            kind: rpc.kind,
+            is_sent,
+            peer,
+            is_heartbeat: rpc.is_heartbeat(),
+            is_answered,
+            is_granted: rpc.is_granted.filter(|_| is_answered),
+        },
+        sequence_number: rpc.term.unwrap_or(0),
     };
     let mut entries = Vec::new();
     for rpc in &analysis.rpcs {
         // The leftover threads of a crashed server are not part of its story.
-        if rpc.from == server && rpc.sender_incarnation.is_some() {
+        let as_sender = (rpc.from == server && rpc.sender_incarnation.is_some()).then(|| {
             let citation = latest(rpc.cite_result(), rpc.cite_request());
             let has_reply = citation != rpc.cite_request();
             let is_rejected = has_reply && rpc.is_granted == Some(false);
             let peer = (is_rejected || rpc.to == rpc.from).then_some(rpc.to);
-            entries.push((citation, classify(rpc, true, peer, has_reply)));
-        }
-        if rpc.to == server && rpc.arrived.is_some() {
+            new_entry(rpc, citation, true, peer, has_reply)
+        });
+        let as_receiver = (rpc.to == server && rpc.has_arrived_by(end)).then(|| {
             let citation = latest(rpc.cite_reply(), rpc.cite_arrival());
             let is_answered = citation != rpc.cite_arrival();
-            entries.push((citation, classify(rpc, false, Some(rpc.from), is_answered)));
+            new_entry(rpc, citation, false, Some(rpc.from), is_answered)
+        });
+        // A server may call itself.
+        let sides = as_sender.into_iter().chain(as_receiver);
+        entries.extend(sides.max_by_key(|entry| entry.citation.time()));
+    }
+    for request in &analysis.requests {
+        if request.server == Some(server) && request.arrived.is_some() {
+            entries.push(StoryEntry {
+                citation: latest(request.cite_reply(), request.cite_arrival()),
+                likeness: Likeness::ClientRequest,
+                sequence_number: 0,
+            });
         }
     }
     entries
 }
 
 /// Cites everything that `server` did other than RPCs.
-fn collect_local_entries(analysis: &Analysis<'_>, server: usize) -> Vec<(Citation, Likeness)> {
+fn collect_local_entries(analysis: &Analysis<'_>, server: usize) -> Vec<StoryEntry> {
     let events = &analysis.servers;
     let mut entries = Vec::new();
+    let mut add = |citation: Citation, likeness, sequence_number| {
+        if citation.server() == Some(server) {
+            entries.push(StoryEntry {
+                citation,
+                likeness,
+                sequence_number,
+            });
+        }
+    };
     for persist in record::persists_of(server) {
         let likeness = Likeness::Persist(persist.site);
-        entries.push((Citation::of_persist(server, persist), likeness));
+        add(Citation::of_persist(server, persist), likeness, 0);
     }
     for command in events.marks.iter() {
         let is_applied = command.is_applied();
-        entries.push((
-            Citation::of_command(command),
-            Likeness::Command { is_applied },
-        ));
+        let likeness = Likeness::Command { is_applied };
+        add(Citation::of_command(command), likeness, command.index);
     }
     for snapshot in events.snapshot_transfers.iter() {
-        entries.push((
-            Citation::of_snapshot(snapshot),
-            Likeness::Unique(snapshot.at),
-        ));
+        let likeness = Likeness::Unique(snapshot.at);
+        add(Citation::of_snapshot(snapshot), likeness, 0);
     }
     for conversion in events.service_events.iter() {
         let likeness = Likeness::Conversion {
             type_name: conversion.type_name,
             is_encoding: conversion.is_encoding,
         };
-        entries.push((Citation::of_conversion(conversion), likeness));
+        add(Citation::of_conversion(conversion), likeness, 0);
     }
     for state in events.states.iter() {
         let is_leader = state.is_leader;
-        entries.push((Citation::of_state(state), Likeness::State { is_leader }));
+        let likeness = Likeness::State { is_leader };
+        add(Citation::of_state(state), likeness, state.term);
     }
-    entries.retain(|(citation, _)| citation.server() == Some(server));
     entries
 }
 
 /// Groups the entries that are alike.
-fn fold(entries: &[(Citation, Likeness)]) -> Vec<Repetition> {
-    let mut repetitions: HashMap<Likeness, Repetition> = HashMap::new();
-    for &(citation, likeness) in entries {
-        let repetition = repetitions.entry(likeness).or_insert(Repetition {
-            likeness,
-            first_time: citation.time(),
-            last: citation,
-            count: 0,
-        });
-        repetition.last = citation;
-        repetition.count += 1;
+fn group_entries(entries: &[StoryEntry]) -> Vec<Group> {
+    let mut groups: Vec<Group> = Vec::new();
+    // The position of the newest group of each likeness, and its last sequence number.
+    let mut open_groups: HashMap<Likeness, (usize, u64)> = HashMap::new();
+    for entry in entries {
+        let likeness = entry.likeness;
+        let position = match open_groups.get(&likeness) {
+            Some(&(position, last)) if likeness.continues(last, entry.sequence_number) => position,
+            _ => {
+                let citations = Vec::new();
+                groups.push(Group {
+                    likeness,
+                    citations,
+                });
+                groups.len() - 1
+            }
+        };
+        groups[position].citations.push(entry.citation);
+        open_groups.insert(likeness, (position, entry.sequence_number));
     }
-    let mut repetitions = Vec::from_iter(repetitions.into_values());
-    repetitions.sort_by_key(|repetition| repetition.first_time);
-    repetitions
+    groups
 }
 
 #[cfg(test)]
@@ -224,15 +352,16 @@ mod tests {
     use crate::analysis::test_fixtures::{MILLISECOND, recording_from_script};
     use record::Focus;
 
-    /// Tells the story of a test that fails after 9 s.
-    fn tell(script: &str, focus: Option<Focus>, capacity: usize) -> Vec<String> {
+    /// Tells the story of a test that fails after 9 s, and counts what it leaves out.
+    fn tell(script: &str, focus: Option<Focus>, capacity: usize) -> (Vec<String>, usize) {
         let mut recording = recording_from_script(script);
         recording.end = 9000 * MILLISECOND;
         recording.focus = focus;
         let analysis = Analysis::new(&recording);
         let subject = Subject::of_failure(&analysis).unwrap();
         let story = tell_story(&analysis, subject, &[], &[], capacity);
-        Vec::from_iter(story.events.into_iter().map(|event| event.description))
+        let lines = story.events.into_iter().map(|event| event.description);
+        (lines.collect(), story.omitted.len())
     }
 
     /// Server 1 accepts a snapshot, and never applies anything again.
@@ -242,29 +371,45 @@ mod tests {
     #[test]
     fn story_of_a_wait_follows_the_server_that_is_behind_from_its_last_delivery() {
         assert_eq!(
-            tell(STUCK_FOLLOWER, None, 9),
+            tell(STUCK_FOLLOWER, None, 9).0,
             [
                 "server 1 applied entry 2 (command b)",
                 "server 1 replied yes to server 0's InstallSnapshot (term 2, lastIncluded 9/2), \
                  received at 0.0200 s",
                 "server 1 replied yes to server 0's AppendEntries (term 2, prevLog 9/2, no \
-                 entries, commit 0), received at 4.9300 s (last of 50 like it since 0.0310 s)",
+                 entries, commit 0) (50 times since 0.0310 s)",
             ]
         );
     }
 
     #[test]
-    fn heartbeats_are_the_first_to_be_left_out() {
-        let lines = tell(STUCK_FOLLOWER, None, 2);
+    fn heartbeats_are_the_first_to_be_left_out_and_each_is_counted() {
+        let (lines, omitted_count) = tell(STUCK_FOLLOWER, None, 2);
         assert!(lines[1].contains("InstallSnapshot"), "{lines:?}");
+        assert_eq!(omitted_count, 50);
     }
 
     #[test]
-    fn story_ends_at_the_violation() {
-        let script = "10 apply 1 1 a; 20 apply 1 3 c; 30 0>1 append 2 9/2 yes";
+    fn story_ends_at_the_violation_and_no_range_hides_a_skipped_index() {
+        let script = "10 apply 1 1 7; 20 apply 1 3 9; 30 0>1 append 2 9/2 yes";
         assert_eq!(
-            tell(script, Some(Focus::Mark(1)), 9),
-            ["server 1 applied entry 3 (command c) (last of 2 like it since 0.0100 s)"]
+            tell(script, Some(Focus::Mark(1)), 9).0,
+            [
+                "server 1 applied entry 1 (command 7)",
+                "server 1 applied entry 3 (command 9)"
+            ]
+        );
+    }
+
+    #[test]
+    fn terms_share_a_row_as_a_range_until_one_goes_down() {
+        let script = "10*3+10 state 0 0++; 50 state 0 1";
+        assert_eq!(
+            tell(script, Some(Focus::Server(0)), 9).0,
+            [
+                "get_state() on server 0 returned term 0 to 2, not leader (3 times since 0.0100 s)",
+                "get_state() on server 0 returned term 1, not leader"
+            ]
         );
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// The server whose story a failure tells.
 #[derive(Clone, Copy)]
-pub(super) struct Subject {
+pub(crate) struct Subject {
     pub(super) server: usize,
     /// The last moment at which the server is known to have been right.
     pub(super) begin: Duration,

@@ -3,6 +3,7 @@
 mod attempts;
 mod notes;
 mod threads;
+mod verification;
 
 use super::event::{Anchor, Event};
 use super::wording::{describe, shorten};
@@ -44,6 +45,8 @@ struct Row {
     place: String,
     role: &'static str,
     start: String,
+    /// For the call of an operation, the number of its requests that have no row.
+    omitted_count: usize,
 }
 
 impl TraceTable {
@@ -96,7 +99,7 @@ impl TraceTable {
         let mut rows = attempts::describe_operation(analysis, subject, cited_rpcs, entry_count);
         let remark = match &trace.witness {
             Some((get, wrong)) => {
-                rows.extend(attempts::describe_witness(analysis, get));
+                rows.extend(attempts::describe_briefly(analysis, get, cited_rpcs));
                 let is_in_result = result_contains_write(get.operation, subject.operation);
                 match wrong.fault {
                     WriteFault::Missing if is_in_result && !wrong.is_exact => {
@@ -141,6 +144,7 @@ impl TraceTable {
                     place: String::new(),
                     role: "",
                     start: String::new(),
+                    omitted_count: 0,
                 };
                 self.rows.insert(later.unwrap_or(self.rows.len()), row);
             }

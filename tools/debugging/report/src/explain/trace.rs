@@ -75,6 +75,12 @@ pub(crate) enum Delivery<'a> {
 }
 
 impl<'a> Trace<'a> {
+    /// Iterates over the subject and the witness.
+    pub(crate) fn operations(&self) -> impl Iterator<Item = &OperationTrace<'a>> {
+        let witness = self.witness.as_ref().map(|(get, _)| get);
+        std::iter::once(&self.subject).chain(witness)
+    }
+
     /// Returns the Get whose result the test rejected.
     pub(crate) fn wrong_get(&self) -> Option<&OperationTrace<'a>> {
         let failed = self.witness.as_ref().map_or(&self.subject, |(get, _)| get);

@@ -1,15 +1,17 @@
 //! The rows of a trace, which show an operation's requests and what the servers did with them.
 
 use super::{Row, TEXT_END_CHARS, name_operation, threads};
+use crate::analysis::citation::CitableRpc;
 use crate::analysis::facts::Role;
 use crate::analysis::text::format_seconds;
 use crate::event_history::event::{Anchor, Event};
+use crate::event_history::summary::Summary;
 use crate::event_history::wording::{shorten, without_struct_name};
 use crate::explain::client_requests::{ClientRequest, IdFields, format_id_fields, return_time};
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, OperationTrace, StartUse};
 use record::{Focus, RecordedRpcs};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
 /// A handler that returns within this time did not wait for anything.
@@ -18,16 +20,12 @@ const MAX_IMMEDIATE_REPLY_TIME: Duration = Duration::from_micros(500);
 /// A longer string in a reply is shortened if it has digits, as the tests' values do.
 const MAX_VALUE_CHARS: usize = 8;
 
-/// How far a request came.
-#[derive(Clone, PartialEq, Eq)]
-enum Outcome {
-    NotDelivered,
-    Crashed,
-    Waiting,
-    Replied(String),
-}
+/// The number of waiting handlers in one row whose lines are compared. Each needs a backtrace.
+const MAX_LOCATED_HANDLERS: usize = 20;
 
-/// What attempts must have in common to share a row.
+const NO_REPLY: &str = "has not replied";
+
+/// What attempts must have in common to share a row, besides the words of their outcomes.
 #[derive(PartialEq, Eq)]
 struct Likeness {
     /// The number of the request, if it gets a row of its own.
@@ -35,7 +33,25 @@ struct Likeness {
     is_on_leader: bool,
     start: StartUse,
     is_success: Option<bool>,
+}
+
+/// Attempts that share a row.
+struct Group<'t, 'a> {
+    likeness: Likeness,
+    attempts: Vec<&'t Attempt<'a>>,
     outcome: Outcome,
+    /// What their outcomes and their IDs have in common.
+    summary: Summary,
+}
+
+/// How far a request came.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    InFlight,
+    NotDelivered,
+    Crashed,
+    Waiting,
+    Replied,
 }
 
 /// Returns the rows for the call of an operation, its attempts and its return. The last attempt
@@ -64,9 +80,9 @@ pub(super) fn describe_operation(
     let singles = with_entries.take(entry_count).chain(last);
     let mut singles = BTreeSet::from_iter(singles.map(|attempt| attempt.request.number));
     singles.extend(cited);
-    for group in group_attempts(analysis, &traced.attempts, &singles) {
-        rows.push(describe_group(analysis, &group, &common_id));
-        if let ([(attempt, _)], 1..) = (&group[..], entry_count) {
+    for group in group_attempts(analysis, &traced.attempts, &singles, &common_id) {
+        rows.push(describe_group(analysis, &group));
+        if let ([attempt], 1..) = (&group.attempts[..], entry_count) {
             rows.extend(describe_role_change(analysis, attempt));
         }
     }
@@ -77,25 +93,51 @@ pub(super) fn describe_operation(
     rows
 }
 
-/// Returns the rows for the Get that showed a write to be wrong. They have only its last attempt,
-/// and the one that completed it.
-pub(super) fn describe_witness(
+/// Returns the rows for the other operation of a trace. They have only its last attempt, the one
+/// that completed it and the `cited` ones. The row of the call counts the rest.
+pub(super) fn describe_briefly(
     analysis: &ServiceAnalysis<'_, '_>,
-    get: &OperationTrace<'_>,
+    traced: &OperationTrace<'_>,
+    cited: &[usize],
 ) -> Vec<Row> {
-    let called = format!("{} was called", name_operation(get.operation));
-    let mut rows = vec![clerk_row(get, get.operation.call.at, called)];
-    let mut attempts = Vec::from_iter(get.final_attempt().into_iter().chain(get.attempts.last()));
-    attempts.dedup_by_key(|attempt| attempt.request.number);
-    for attempt in attempts {
-        let outcome = record::with_rpcs(|rpcs, _| find_outcome(analysis, rpcs, attempt.request));
-        let id = attempt.request.id_fields.clone().unwrap_or_default();
-        rows.push(describe_group(analysis, &[(attempt, outcome)], &id));
+    let last = traced
+        .final_attempt()
+        .into_iter()
+        .chain(traced.attempts.last());
+    let mut numbers = BTreeSet::from_iter(last.map(|attempt| attempt.request.number));
+    numbers.extend(cited);
+    let mut shown = Vec::from_iter(&traced.attempts);
+    shown.retain(|attempt| numbers.contains(&attempt.request.number));
+
+    let total = traced.attempts.len();
+    let omitted_count = total - shown.len();
+    let mut called = format!("{} was called", name_operation(traced.operation));
+    if omitted_count > 0 {
+        called += &format!("; {omitted_count} of {total} requests left out");
     }
-    if let (None, Some(at)) = (get.final_attempt(), return_time(get.operation)) {
-        rows.push(clerk_row(get, at, describe_return(get)));
+    let mut rows = vec![Row {
+        omitted_count,
+        ..clerk_row(traced, traced.operation.call.at, called)
+    }];
+    for attempt in shown {
+        let id = attempt.request.id_fields.clone().unwrap_or_default();
+        rows.push(describe_attempt(analysis, attempt, &id));
+    }
+    if let (None, Some(at)) = (traced.final_attempt(), return_time(traced.operation)) {
+        rows.push(clerk_row(traced, at, describe_return(traced)));
     }
     rows
+}
+
+/// Returns the row for one attempt. It shows the parts of its ID that are not in `common_id`.
+pub(super) fn describe_attempt(
+    analysis: &ServiceAnalysis<'_, '_>,
+    attempt: &Attempt<'_>,
+    common_id: &IdFields,
+) -> Row {
+    let attempts = std::slice::from_ref(attempt);
+    let groups = group_attempts(analysis, attempts, &BTreeSet::new(), common_id);
+    describe_group(analysis, &groups[0])
 }
 
 fn describe_return(traced: &OperationTrace<'_>) -> String {
@@ -112,6 +154,7 @@ fn clerk_row(traced: &OperationTrace<'_>, at: Duration, description: String) -> 
         place: "clerk".to_string(),
         role: "",
         start: String::new(),
+        omitted_count: 0,
     }
 }
 
@@ -120,41 +163,49 @@ fn group_attempts<'t, 'a>(
     analysis: &ServiceAnalysis<'_, '_>,
     attempts: &'t [Attempt<'a>],
     singles: &BTreeSet<usize>,
-) -> Vec<Vec<(&'t Attempt<'a>, Outcome)>> {
-    let outcomes: Vec<Outcome> = record::with_rpcs(|rpcs, _| {
-        let requests = attempts.iter().map(|attempt| attempt.request);
-        requests
-            .map(|request| find_outcome(analysis, rpcs, request))
-            .collect()
-    });
-    let mut groups: Vec<(Likeness, Vec<_>)> = Vec::new();
-    for (attempt, outcome) in attempts.iter().zip(outcomes) {
+    common_id: &IdFields,
+) -> Vec<Group<'t, 'a>> {
+    let mut groups: Vec<Group<'t, 'a>> = Vec::new();
+    // A clerk may send thousands of requests, but they have few distinct outcomes.
+    let mut summaries: HashMap<String, Summary> = HashMap::new();
+    for attempt in attempts {
+        let request = attempt.request;
+        let outcome = find_outcome(analysis, request);
+        let text = record::with_rpcs(|rpcs, _| describe_outcome(rpcs, request, outcome, common_id));
+        let summary = summaries
+            .entry(text)
+            .or_insert_with_key(|text| Summary::new(text));
         let likeness = Likeness {
-            request: singles.get(&attempt.request.number).copied(),
+            request: singles.get(&request.number).copied(),
             is_on_leader: is_on_leader(analysis, attempt),
             start: attempt.start,
-            is_success: attempt.request.is_success,
-            outcome: match &outcome {
-                Outcome::Replied(reply) => Outcome::Replied(
-                    replace_values(reply, |_| String::new()).replace(char::is_numeric, ""),
-                ),
-                other => other.clone(),
-            },
+            is_success: request.is_success,
         };
-        match groups.iter_mut().find(|(other, _)| *other == likeness) {
-            Some((_, group)) => group.push((attempt, outcome)),
-            None => groups.push((likeness, vec![(attempt, outcome)])),
+        let is_alike = |group: &&mut Group<'_, '_>| {
+            group.likeness == likeness && group.summary.has_same_words(summary)
+        };
+        match groups.iter_mut().find(is_alike) {
+            Some(group) => {
+                group.attempts.push(attempt);
+                group.summary.merge(summary);
+            }
+            None => groups.push(Group {
+                likeness,
+                attempts: vec![attempt],
+                outcome,
+                summary: summary.clone(),
+            }),
         }
     }
-    groups.into_iter().map(|(_, group)| group).collect()
+    groups
 }
 
-/// Replaces each string in `reply` that has digits, and so is a value rather than a status.
-fn replace_values(reply: &str, replace: fn(&str) -> String) -> String {
+/// Shortens each string in `reply` that has digits, and so is a value rather than a status.
+fn shorten_values(reply: &str) -> String {
     let parts = reply.split('"').enumerate().map(|(position, part)| {
         let is_value = position % 2 == 1 && part.contains(char::is_numeric);
         if is_value {
-            replace(part)
+            shorten(part, MAX_VALUE_CHARS / 2)
         } else {
             part.to_string()
         }
@@ -162,13 +213,12 @@ fn replace_values(reply: &str, replace: fn(&str) -> String) -> String {
     Vec::from_iter(parts).join("\"")
 }
 
-fn find_outcome(
-    analysis: &ServiceAnalysis<'_, '_>,
-    rpcs: &RecordedRpcs,
-    request: &ClientRequest,
-) -> Outcome {
+fn find_outcome(analysis: &ServiceAnalysis<'_, '_>, request: &ClientRequest) -> Outcome {
     let (Some(server), Some(arrived)) = (request.server, request.arrived) else {
-        return Outcome::NotDelivered;
+        return match request.ended {
+            Some(_) => Outcome::NotDelivered,
+            None => Outcome::InFlight,
+        };
     };
     let incarnation = |time| analysis.incarnations.running_at(server, time);
     let end = request.answered.unwrap_or(analysis.end);
@@ -177,51 +227,70 @@ fn find_outcome(
     {
         return Outcome::Crashed;
     }
-    if request.answered.is_none() {
-        return Outcome::Waiting;
+    match request.answered {
+        Some(_) => Outcome::Replied,
+        None => Outcome::Waiting,
     }
-    let rpc = rpcs.get(request.rpc_id);
-    let reply = rpc.and_then(|rpc| rpcs.describe_reply(rpc));
-    let reply = without_struct_name(reply.as_deref().unwrap_or("(not recorded)"));
-    Outcome::Replied(replace_values(&reply, |value| {
-        shorten(value, MAX_VALUE_CHARS / 2)
-    }))
 }
 
-/// Returns the row for attempts that are alike. It shows the parts of their IDs that are not in
-/// `common_id`.
-fn describe_group(
-    analysis: &ServiceAnalysis<'_, '_>,
-    group: &[(&Attempt<'_>, Outcome)],
+/// Words the outcome of `request`, after the parts of its ID that are not in `common_id`.
+fn describe_outcome(
+    rpcs: &RecordedRpcs,
+    request: &ClientRequest,
+    outcome: Outcome,
     common_id: &IdFields,
-) -> Row {
-    let (first, outcome) = &group[0];
-    let request = first.request;
-    let requests = || group.iter().map(|(attempt, _)| attempt.request);
-    let mut text = match outcome {
-        Outcome::NotDelivered if request.ended.is_none() => "request has not arrived".to_string(),
+) -> String {
+    let text = match outcome {
+        Outcome::InFlight => "request has not arrived".to_string(),
         Outcome::NotDelivered => "request did not arrive".to_string(),
         Outcome::Crashed => "server crashed before it replied".to_string(),
-        Outcome::Waiting => match threads::locate_handler(request.rpc_id) {
-            Some(place) => format!("still waits at {place}"),
-            None => "has not replied".to_string(),
-        },
-        Outcome::Replied(reply) => {
-            let is_exact = group.iter().all(|(_, other)| other == outcome);
-            let verb = if is_exact { "replied" } else { "replied like" };
-            let delivery = describe_delivery(&Vec::from_iter(requests()));
-            format!("{verb} {reply}{delivery}")
+        Outcome::Waiting => NO_REPLY.to_string(),
+        Outcome::Replied => {
+            let rpc = rpcs.get(request.rpc_id);
+            let reply = rpc.and_then(|rpc| rpcs.describe_reply(rpc));
+            let reply = without_struct_name(reply.as_deref().unwrap_or("(not recorded)"));
+            format!("replied {}", shorten_values(&reply))
         }
     };
     let mut own_id = request.id_fields.clone().unwrap_or_default();
     own_id.retain(|field| !common_id.contains(field));
-    if !own_id.is_empty() {
-        let has_same_id = requests().all(|other| other.id_fields == request.id_fields);
-        let others = if has_same_id { "" } else { " and others" };
-        text = format!("({}{others}) {text}", format_id_fields(&own_id));
+    if own_id.is_empty() {
+        return text;
     }
-    if group.len() > 1 {
-        text = format!("{}x {text}", group.len());
+    format!("({}) {text}", format_id_fields(&own_id))
+}
+
+/// Returns the line at which the handlers of all `requests` wait, if that is known.
+fn locate_handlers(requests: &[&ClientRequest]) -> Option<String> {
+    if requests.len() > MAX_LOCATED_HANDLERS {
+        return None;
+    }
+    let mut places = requests.iter().map(|r| threads::locate_handler(r.rpc_id));
+    let first = places.next()??;
+    places
+        .all(|place| place.as_ref() == Some(&first))
+        .then_some(first)
+}
+
+/// Returns the row for attempts that are alike. It has the time of the first.
+fn describe_group(analysis: &ServiceAnalysis<'_, '_>, group: &Group<'_, '_>) -> Row {
+    let attempts = &group.attempts;
+    let first = attempts[0];
+    let request = first.request;
+    let requests = Vec::from_iter(attempts.iter().map(|attempt| attempt.request));
+    let time = |request: &&ClientRequest| request.arrived.unwrap_or(request.sent);
+    let mut text = group.summary.to_string();
+    if group.outcome == Outcome::Replied {
+        text += &describe_delivery(&requests);
+    } else if group.outcome == Outcome::Waiting
+        && let Some(place) = locate_handlers(&requests)
+    {
+        text = text.replace(NO_REPLY, &format!("still waits at {place}"));
+    }
+    if let Some(last) = requests.iter().map(time).max()
+        && requests.len() > 1
+    {
+        text = format!("{}x {text}; until {}", requests.len(), format_seconds(last));
     }
 
     let anchor = Anchor::Rpc {
@@ -231,17 +300,19 @@ fn describe_group(
     let event = Event {
         server: request.server,
         index: first.entries.first().and_then(|entry| entry.index),
-        ..Event::new(request.arrived.unwrap_or(request.sent), anchor, text)
+        entries: requests.iter().map(|one| one.cite_request()).collect(),
+        summary: Some(group.summary.clone()),
+        ..Event::new(time(&request), anchor, text)
     };
-    let servers = BTreeSet::from_iter(requests().filter_map(|request| request.server));
-    let roles = group.iter().map(|(other, _)| find_role(analysis, other));
+    let servers = BTreeSet::from_iter(requests.iter().filter_map(|request| request.server));
+    let roles = attempts.iter().map(|other| find_role(analysis, other));
     let role = match request.arrived {
         Some(_) => name_role(roles.reduce(merge_roles).flatten()),
         None => "",
     };
     let start = match (first.start, event.index) {
         _ if request.arrived.is_none() => String::new(),
-        (StartUse::Called, Some(index)) if group.len() == 1 => format!("index {index}"),
+        (StartUse::Called, Some(index)) if attempts.len() == 1 => format!("index {index}"),
         (StartUse::Called, _) => "called".to_string(),
         (StartUse::Refused, _) => "refused".to_string(),
         (StartUse::NotCalled, _) => "not called".to_string(),
@@ -256,6 +327,7 @@ fn describe_group(
         },
         role,
         start,
+        omitted_count: 0,
     }
 }
 
@@ -301,6 +373,7 @@ fn describe_role_change(analysis: &ServiceAnalysis<'_, '_>, attempt: &Attempt<'_
         place: server.to_string(),
         role: name_role(Some(change.role)),
         start: String::new(),
+        omitted_count: 0,
     })
 }
 
