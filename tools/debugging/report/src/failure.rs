@@ -9,7 +9,7 @@
 //!   help: what to check
 //! ```
 
-use crate::analysis::diagnosis::{DIAGNOSIS_PREFIX, Diagnosis};
+use crate::analysis::diagnosis::{DIAGNOSIS_PREFIX, Diagnosis, MAX_HELP_LINES};
 use crate::analysis::text::wrap_line;
 use crate::event_history::{EventHistory, ExecutedCode, Mistake};
 use serde::{Deserialize, Serialize};
@@ -190,8 +190,15 @@ impl Failure {
 
     /// Sets the diagnosis.
     pub fn with_diagnosis(mut self, diagnosis: Option<&Diagnosis>) -> Failure {
-        self.diagnosis = diagnosis.map(Explanation::from);
+        self.set_diagnosis(diagnosis);
         self
+    }
+
+    fn set_diagnosis(&mut self, diagnosis: Option<&Diagnosis>) {
+        self.diagnosis = diagnosis.map(Explanation::from);
+        if let Some(assumptions) = diagnosis.and_then(|one| one.long_assumptions.as_ref()) {
+            self.appendix = join_parts(&[assumptions, &self.appendix]);
+        }
     }
 
     /// Adds lines after the other details.
@@ -199,12 +206,15 @@ impl Failure {
         self.details = join_parts(&[&self.details, lines.trim_end()]);
     }
 
-    /// Keeps only the first details and the test's help, because a diagnosis says more than the
-    /// rest.
+    /// Keeps only the first details, because a diagnosis says more than the rest. The test's help
+    /// is kept as far as the diagnosis leaves room for it.
     pub fn shorten_details(&mut self) {
-        let mut lines = self.details.lines();
-        let mut kept = Vec::from_iter(lines.by_ref().take(MAX_DETAIL_LINES));
-        kept.extend(lines.filter(|line| line.starts_with(HELP_PREFIX)));
+        let is_help = |line: &&str| line.starts_with(HELP_PREFIX);
+        let body = self.diagnosis.as_ref().map_or("", |one| &one.body);
+        let room = MAX_HELP_LINES.saturating_sub(body.lines().filter(is_help).count());
+        let first_lines = self.details.lines().take(MAX_DETAIL_LINES);
+        let mut kept = Vec::from_iter(first_lines.filter(|line| !is_help(line)));
+        kept.extend(self.details.lines().filter(is_help).take(room));
         self.details = kept.join("\n");
     }
 
@@ -212,7 +222,7 @@ impl Failure {
     pub fn add_findings(&mut self, history: &EventHistory) {
         self.mistake = history.mistake.clone();
         if self.diagnosis.is_none() {
-            self.diagnosis = history.diagnosis.as_ref().map(Explanation::from);
+            self.set_diagnosis(history.diagnosis.as_ref());
         }
         if self.diagnosis.is_none() && history.suspects_service {
             self.hint = SUSPECTED_SERVICE_HINT.to_string();
@@ -333,6 +343,31 @@ mod tests {
             failure.to_string(),
             format!("too long\nWhy: lock held\n  rule: a rule\n{DETAILS_HEADING}\n  a stuck call")
         );
+    }
+
+    #[test]
+    fn diagnosis_and_test_have_three_help_lines_together() {
+        let shorten = |diagnosis: Diagnosis| {
+            let mut failure = Failure::new(FailureKind::Check, "a\n  help: x\n  help: y")
+                .with_diagnosis(Some(&diagnosis));
+            failure.shorten_details();
+            let text = failure.to_string();
+            String::from_iter(text.lines().filter_map(|l| l.strip_prefix(HELP_PREFIX)))
+        };
+        let two_helps = diagnosis("d").help("1").help("2");
+        assert_eq!(shorten(two_helps.clone()), "12x");
+        assert_eq!(shorten(two_helps.help("3").help("4")), "123");
+    }
+
+    #[test]
+    fn long_assumptions_take_one_line_and_are_in_the_appendix() {
+        let note = format!("this assumes that {}", ["`era` is term"; 9].join(", "));
+        let diagnosis = diagnosis("d").with_assumptions(note);
+        let failure = Failure::default().with_diagnosis(Some(&diagnosis));
+        assert_eq!(failure.appendix.matches("`era`").count(), 9);
+        let body = failure.diagnosis.unwrap().body;
+        assert!(body.starts_with("  note: this assumes that"), "{body}");
+        assert_eq!(body.lines().nth(1), Some("  rule: a rule"));
     }
 
     #[test]

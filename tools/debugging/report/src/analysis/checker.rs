@@ -53,7 +53,7 @@ impl CheckerResult {
         };
         let needed = recording.assumptions.iter().filter(is_needed).collect();
         if let Some(note) = describe_assumptions(needed) {
-            self.diagnosis = self.diagnosis.note(note);
+            self.diagnosis = self.diagnosis.with_assumptions(note);
         }
         self
     }

@@ -2,13 +2,22 @@
 
 use crate::analysis::citation::Citation;
 use crate::analysis::safety::relevance::Relevance;
-use crate::analysis::text::{format_time, wrap_line};
+use crate::analysis::text::{MAX_LINE_WIDTH, format_time, wrap_line};
 
 use std::fmt;
 use std::time::Duration;
 
 /// The start of the line in a failure message that has the summary of the diagnosis.
 pub const DIAGNOSIS_PREFIX: &str = "Why: ";
+
+/// The number of `help:` lines that a failure shows.
+pub(crate) const MAX_HELP_LINES: usize = 3;
+
+const NOTE_PREFIX: &str = "  note: ";
+
+/// The note that stands for assumptions that do not fit on one line.
+const BRIEF_ASSUMPTIONS_NOTE: &str =
+    "this assumes that the lab guessed your RPCs' fields correctly; see the failure report";
 
 /// An explanation of why a test failed. It is displayed like a compiler error:
 ///
@@ -33,10 +42,11 @@ pub struct Diagnosis {
     supplied_lines: Vec<String>,
     /// Facts that have no particular time.
     pub(crate) notes: Vec<String>,
+    /// The inferred meanings on which the diagnosis rests, if they are too long for a note.
+    pub(crate) long_assumptions: Option<String>,
     /// The rule that was violated. It is the same for all solutions with this bug.
     pub(crate) rule: &'static str,
-    /// The help lines, which tell the student what to check. They name only causes that fit the
-    /// evidence.
+    /// The possible causes that fit the evidence, with the likeliest first.
     help: Vec<&'static str>,
     /// The line in `help` that tells the student to persist, if there is one.
     persist_help: Option<&'static str>,
@@ -65,8 +75,8 @@ pub(crate) enum Layer {
 
 impl Diagnosis {
     /// The help for a state that was lost although the handler that changed it did persist.
-    pub const HANDLER_PERSISTED_HELP: &str = "the handler did persist, so check that it does so \
-        after its last change, that the bytes include that change, and that `make` restores it";
+    pub const HANDLER_PERSISTED_HELP: &str = "check that the handler persists after its last \
+    change, that the bytes include that change, and that `make` restores it";
 
     /// Creates a diagnosis without evidence.
     pub fn new(summary: String, rule: &'static str) -> Diagnosis {
@@ -77,6 +87,7 @@ impl Diagnosis {
             last_seen: None,
             supplied_lines: Vec::new(),
             notes: Vec::new(),
+            long_assumptions: None,
             rule,
             help: Vec::new(),
             persist_help: None,
@@ -132,7 +143,21 @@ impl Diagnosis {
         self
     }
 
-    /// Adds a `help:` line, which tells the student what to check. A duplicate is ignored.
+    /// Adds the note that names the inferred meanings on which the diagnosis rests. If it is longer
+    /// than a line, only the log and the failure report have all of it.
+    pub fn with_assumptions(mut self, note: String) -> Diagnosis {
+        if NOTE_PREFIX.len() + note.chars().count() <= MAX_LINE_WIDTH {
+            return self.note(note);
+        }
+        self.long_assumptions = Some(wrap_line(NOTE_PREFIX, &note));
+        self.note(BRIEF_ASSUMPTIONS_NOTE.to_string())
+    }
+
+    /// Adds a `help:` line, which names a possible cause. A duplicate is ignored. Only the first
+    /// three are shown, so add the likeliest first.
+    ///
+    /// The text must state no fact about the student's code. It must give the whole rule, so that
+    /// following it cannot cause the opposite bug.
     pub fn help(mut self, text: &'static str) -> Diagnosis {
         if !self.help.contains(&text) {
             self.help.push(text);
@@ -202,10 +227,10 @@ impl fmt::Display for Diagnosis {
         let mut lines = vec![format!("{DIAGNOSIS_PREFIX}{}", self.summary)];
         lines.extend_from_slice(&self.supplied_lines);
         for note in &self.notes {
-            lines.push(wrap_line("  note: ", note));
+            lines.push(wrap_line(NOTE_PREFIX, note));
         }
         lines.push(wrap_line("  rule: ", self.rule));
-        for help in &self.help {
+        for help in self.help.iter().take(MAX_HELP_LINES) {
             lines.push(wrap_line("  help: ", help));
         }
         if let Some(layer) = self.layer {

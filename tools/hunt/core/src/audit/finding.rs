@@ -51,11 +51,11 @@ impl AuditFinding {
     }
 
     /// Adds the note that names the inferred meanings on which the finding rests, if there are any.
-    pub(super) fn assuming(self, note: Option<String>) -> AuditFinding {
-        match note {
-            Some(note) => self.note(note),
-            None => self,
+    pub(super) fn assuming(mut self, note: Option<String>) -> AuditFinding {
+        if let Some(note) = note {
+            self.diagnosis = self.diagnosis.with_assumptions(note);
         }
+        self
     }
 
     /// Fails the trial.
@@ -201,11 +201,8 @@ pub(super) fn lost_vote(copy: &DiskCopy, vote: VotePromise) -> AuditFinding {
         )
         .help_if(
             is_overwritten,
-            "clear votedFor only when the term increases, and include it in every save",
-        )
-        .help_if(
-            is_overwritten,
-            "check votedFor and set it without releasing the lock in between",
+            "check and set votedFor under one lock, clear it only when the term increases, and \
+             include it in every save",
         )
         .help_if(!has_handler_saved, "check that `make` restores votedFor")
 }
@@ -264,11 +261,7 @@ pub(super) fn lost_entry(
             has_impossible_last_term,
             "if no entries follow the snapshot, lastLogTerm is the snapshot's last included term",
         )
-        .help_if(
-            !is_overwritten && ends_with_older_entry,
-            "deleted entries are back after the restart, so check how a truncation is persisted \
-             and restored",
-        )
+        .help_if(has_snapshot && ends_with_older_entry, SNAPSHOT_SUFFIX_HELP)
         .help_if(
             !is_overwritten && entry.is_as_leader,
             "add the entry under the lock that `start` took, and persist it before you count the \
@@ -277,28 +270,26 @@ pub(super) fn lost_entry(
         .help_if(
             has_handler_saved,
             "the AppendEntries handler must store every new entry before it persists and reports \
-             success",
-        )
-        .help_if(
-            has_handler_saved && has_snapshot,
-            "if prevLogIndex is inside the snapshot, still store the entries after the snapshot",
+             success, even if prevLogIndex is inside a snapshot",
         )
         .help_if(
             !is_overwritten && !entry.is_as_leader && !has_handler_saved,
             "persist in the AppendEntries handler whenever it changes the log, before it returns",
         )
         .help_if(
-            is_overwritten && ends_with_older_entry,
-            "an older entry now follows it, so in `start` and in the AppendEntries handler, check \
-             the term and add entries under one lock",
-        )
-        .help_if(
             is_overwritten,
-            "in the AppendEntries handler, delete entries only where their terms conflict",
+            "in the AppendEntries handler, delete the first entry whose term conflicts and all \
+             that follow it, and no others",
+        )
+        .help_if(has_snapshot, SNAPSHOT_SUFFIX_HELP)
+        .help_if(
+            is_overwritten && ends_with_older_entry,
+            "in `start` and in the AppendEntries handler, check the term and add entries under one \
+             lock",
         )
         .help_if(
-            has_snapshot,
-            "when you take or install a snapshot, keep and persist the entries that follow it",
+            !is_overwritten && ends_with_older_entry,
+            "if the log was truncated, check that the deleted entries are not restored",
         )
         .help("check that RequestVote carries the index and term of the last entry")
 }
@@ -375,15 +366,15 @@ impl RestartedCluster<'_> {
         match replay {
             ReplayOutcome::SkippedFirstEntries => finding(
                 format!(
-                    "skipped entries. After a restart, server {server} never applied the first \
+                    "skipped entries. After a restart, server {server} never received the first \
                      entries."
                 ),
                 REPLAY_RULE,
             )
             .note("it had no snapshot, but its service did not get the log's first command".into())
             .help(
-                "start lastApplied at 0, and do not persist it or take it from a persisted \
-                 commitIndex",
+                "without a snapshot, start lastApplied at 0, and not at a persisted lastApplied \
+                 or commitIndex",
             )
             .help("check that Raft persists and restores its whole log")
             .help(OUTDATED_LEADER_HELP),
@@ -396,7 +387,10 @@ impl RestartedCluster<'_> {
             )
             .note(EITHER_LAYER_NOTE.into())
             .help("after a restart, the service must restore the snapshot before any later entry")
-            .help("do not persist lastApplied, or take it from a persisted commitIndex"),
+            .help(
+                "start lastApplied so that the snapshot is delivered, and not at a persisted \
+                 lastApplied or commitIndex",
+            ),
             ReplayOutcome::SkippedEntriesAfterSnapshot => finding(
                 format!(
                     "snapshot gap or lost entry. Restarted server {server} missed the command \
@@ -410,21 +404,25 @@ impl RestartedCluster<'_> {
                  commitIndex",
             )
             .help(CONSISTENT_SNAPSHOT_HELP)
-            .help("persist the snapshot and the trimmed log in one call")
-            .help(OUTDATED_LEADER_HELP),
+            .help(
+                "persist the snapshot and the trimmed log in one call, and restore the log's last \
+                 index and term from them",
+            ),
             ReplayOutcome::BeganCorrectly | ReplayOutcome::Unknown => finding(
                 "lost write. An acknowledged Append is missing after a restart.".to_string(),
                 "an acknowledged write survives any crash (sections 7 and 8)",
             )
             .note(EITHER_LAYER_NOTE.into())
             .help_if(self.has_snapshot(), CONSISTENT_SNAPSHOT_HELP)
-            .help("reply to a PutAppend only after its own entry is applied")
-            .help("check that the write is not mistaken for a duplicate")
-            .help("check that Raft commits an entry only when a majority has persisted it")
             .help_if(
                 replay == ReplayOutcome::Unknown,
                 "after a restart, Raft must apply every entry after the snapshot again",
-            ),
+            )
+            .help(
+                "reply to a PutAppend only after its own entry is applied, and execute it on every \
+                 server unless it is a duplicate",
+            )
+            .help("check that Raft commits an entry only when a majority has persisted it"),
         }
     }
 
@@ -443,12 +441,15 @@ impl RestartedCluster<'_> {
         };
         if has_own_entry {
             return finding(
-                "early reply. After a restart, a Get got its result before its own entry was \
-                 applied.",
+                "early reply. After a restart, a Get got a result from before its own entry.",
                 "a Get returns the value that its key has at the Get's own entry (sections 5.3 and \
                  8)",
             )
-            .note("this service adds Gets to the log, so the Get's entry follows the Append".into())
+            .note(
+                "its service decoded a command during the second Get, so Gets seem to go through \
+                 the log"
+                    .into(),
+            )
             .help("an entry that is applied again after a restart must not answer a new request")
             .help(
                 "read the value when the Get's own entry is applied, not when the request arrives",
@@ -467,7 +468,7 @@ impl RestartedCluster<'_> {
     pub(super) fn repeated_append(&self, append: &AcknowledgedAppend) -> AuditFinding {
         self.finding_for_append(
             "apply an Append twice",
-            "repeated write. An Append is applied twice after a restart.".to_string(),
+            "repeated write. An Append took effect twice after a restart.".to_string(),
             EXACTLY_ONCE_RULE,
             append,
             "A Get then returned a value that contains that Append twice",
@@ -486,8 +487,7 @@ impl RestartedCluster<'_> {
     ) -> AuditFinding {
         self.finding_for_append(
             "let a retried Append apply twice",
-            "undetected duplicate. The service applied a request that it had already applied."
-                .to_string(),
+            "undetected duplicate. A request took effect again when it was resent.".to_string(),
             EXACTLY_ONCE_RULE,
             append,
             "It then resent that request, as a clerk does when a reply is lost, and the value was \
@@ -529,13 +529,16 @@ impl RestartedCluster<'_> {
     }
 }
 
+const SNAPSHOT_SUFFIX_HELP: &str = "with a new snapshot, keep and persist the later entries if the \
+    log has the snapshot's last entry with the same term, and otherwise discard them";
+
 const EITHER_LAYER_NOTE: &str = "either Raft or the key/value service may be at fault";
 
 const REPLAY_RULE: &str = "a restarted server restores its snapshot and applies every later \
                            entry again (Figure 2, State)";
 
-const OUTDATED_LEADER_HELP: &str = "if its log lacked that command, it should not have been \
-                                    elected, so check the last index and term that it restores";
+const OUTDATED_LEADER_HELP: &str = "a server that lacks a committed entry must not be elected, so \
+    check the last index and term that it restores";
 
 const EXACTLY_ONCE_RULE: &str = "each request takes effect once, even if it is retried (section 8)";
 

@@ -128,7 +128,8 @@ impl RequestType {
             Some(1) => " minus 1",
             Some(-1) => " plus 1",
             _ if is_named => return None,
-            _ => "",
+            Some(_) => "",
+            None => " or is off by 1 from it",
         };
         let paths: Vec<&str> = slots().map(|slot| slot.path.as_str()).collect();
         Some(format!(

@@ -602,7 +602,10 @@ impl<'a> LogEvidence<'a> {
                 .with_offender(server)
                 .with_cause(cause)
                 .note("no entry from the leader's own term was on a majority yet".to_string())
-                .help("advance commitIndex to N only if log[N].term equals currentTerm");
+                .help(
+                    "advance commitIndex to N only if a majority has entry N and log[N].term \
+                     equals currentTerm",
+                );
         }
         let no_leader = match commit_term {
             Some(term) => format!("no leader before term {term}"),

@@ -28,8 +28,8 @@ const PERSIST_ENTRIES_HELP: &str =
 const KEEP_ENTRIES_RULE: &str = "a server removes an entry only if it conflicts with a leader's \
                                  (Figure 2, AppendEntries, step 3)";
 
-pub(crate) const TRUNCATION_HELP: &str =
-    "truncate the log only at a conflicting entry, because an old AppendEntries can arrive late";
+pub(crate) const TRUNCATION_HELP: &str = "truncate the log only at a conflicting entry, because \
+    an old AppendEntries can arrive late; on a conflict, delete that entry and all that follow";
 
 const STOP_IN_NEW_TERM_HELP: &str =
     "stop sending or retrying a request once currentTerm has changed";
@@ -196,15 +196,13 @@ fn diagnose_voter_log(
     let diagnosis = Diagnosis::new(summary, rule)
         .with_offender(voter)
         .with_cause(cause.with_index(entry.index))
-        .with_evidence(cite_required_entry(entry));
-    let diagnosis = add_possible_causes_of_lost_entry(diagnosis, analysis, voter, entry, answered)
+        .with_evidence(cite_required_entry(entry))
         .help(
-            "in RequestVote, compare the last terms first, and the last indexes only if those \
-               are equal",
-        )
-        .help(
-            "AppendEntries must remove a conflicting entry and all that follow it, and no others",
+            "in RequestVote, compare the last terms first, and the last indexes only if those are \
+             equal",
         );
+    let diagnosis = add_possible_causes_of_lost_entry(diagnosis, analysis, voter, entry, answered)
+        .help(TRUNCATION_HELP);
     Some(diagnosis)
 }
 
@@ -273,13 +271,13 @@ pub(crate) fn add_possible_causes_of_lost_entry(
         .help_if(late_append.is_some(), TRUNCATION_HELP)
         .with_context(late_append)
         .help_if(
-            restart.is_some() && analysis.servers.has_snapshots,
-            "with a snapshot, persist the current log and state in the same call",
+            snapshot.is_some(),
+            "in InstallSnapshot, keep the later entries if the log has the snapshot's last entry, \
+             and otherwise discard them; ignore a snapshot that commitIndex covers",
         )
         .help_if(
-            snapshot.is_some(),
-            "in InstallSnapshot, keep the entries after the snapshot if its last entry matches, \
-             and ignore a snapshot that is older than commitIndex",
+            restart.is_some() && analysis.servers.has_snapshots,
+            "with a snapshot, persist the current log and state in the same call",
         )
         .with_context(restart)
         .with_context(snapshot.map(RaftRpc::cite_reply))
@@ -427,7 +425,7 @@ fn check_prev_entry(
         )
         .help_if(
             rpc.receiver_incarnation > Some(0),
-            "the server had restarted, so also check that it restores each entry at its own index",
+            "check that a restarted server restores each entry at its own index",
         );
     Some(diagnosis)
 }

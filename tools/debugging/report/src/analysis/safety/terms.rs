@@ -331,16 +331,12 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
         )
         .help_if(
             analysis.is_majority(count_repliers(analysis, leader) + 1),
-            "check that a reply counts as a vote only if `vote_granted` is true",
+            "check that a reply counts as a vote only if it grants the vote",
         )
         .help_if(
             has_campaigned,
-            "clear the votes for each election, and count only votes from the current term, \
-                 each voter once",
-        )
-        .help_if(
-            has_campaigned,
-            "check that the votes are more than half of all servers",
+            "count each voter once, only for the current election, and require more than half of \
+             all servers",
         )
         .help_if(!has_campaigned, "step down whenever currentTerm increases")
         .help(

@@ -64,8 +64,10 @@ pub(super) fn describe_log(
     }
     if !analysis.covers(Source::Requests, subject.operation.call.at) {
         notes.push("its first requests may no longer be in the recording".to_string());
+    } else if subject.attempts.is_empty() {
+        // The row of the call says that there was no request.
     } else if !subject.has_all_entries {
-        notes.push("the lab could not tie every entry to its request".to_string());
+        notes.push("it may have entries that the lab could not tie to a request".to_string());
     } else if entries.is_empty() {
         notes.push("no log entry holds this operation".to_string());
     } else if entry_count > 0 && analysis.applied_logs().sent.has_no_ops() {
@@ -166,11 +168,11 @@ fn describe_deliveries(
         let at = |event: &ServiceEvent| format_seconds(event.at);
         let server = reader.server;
         let clause = match analysis.delivery(entry, server, reader.time) {
-            Delivery::Applied(event) => format!("applied {pronoun} at {}", at(event)),
-            Delivery::Snapshot(event) => format!("restored a snapshot instead at {}", at(event)),
-            Delivery::Skipped(_) => format!("skipped {pronoun}"),
-            Delivery::NotYet => format!("had not applied {pronoun} {}", reader.occasion),
-            Delivery::Unknown => format!("was not seen to apply {pronoun}"),
+            Delivery::Applied(event) => format!("received {pronoun} at {}", at(event)),
+            Delivery::Snapshot(event) => format!("decoded a snapshot instead at {}", at(event)),
+            Delivery::Skipped(_) => format!("received later entries, but not {pronoun}"),
+            Delivery::NotYet => format!("had not received {pronoun} {}", reader.occasion),
+            Delivery::Unknown => format!("was not seen to receive {pronoun}"),
         };
         clauses.push(format!("; server {server} {clause}"));
     }
@@ -199,7 +201,7 @@ fn summarize_entries(analysis: &ServiceAnalysis<'_, '_>, entries: &[&LogEntry<'_
     format!("its other entries: {}", clauses.join("; "))
 }
 
-/// Says how far the reader's service had come, as in "applied up to index 7 (at 1.2500)".
+/// Says how far the reader's service had come, as in "received up to index 7 (at 1.2500)".
 fn describe_progress(analysis: &ServiceAnalysis<'_, '_>, reader: Reader) -> String {
     let Reader { server, time, .. } = reader;
     let log = analysis.command_log();
@@ -212,14 +214,14 @@ fn describe_progress(analysis: &ServiceAnalysis<'_, '_>, reader: Reader) -> Stri
     let restored = logs.snapshots_restored_by(server, since, time).last();
     let at = format_seconds(restored.map_or(since, |restored| restored.at));
     let mut progress = match last.map(|last| last.index) {
-        _ if restored.is_some() => format!("applied nothing since a snapshot at {at}"),
-        Some(Some(index)) => format!("applied up to index {index} (at {at})"),
-        Some(None) => format!("last applied an entry at {at}"),
+        _ if restored.is_some() => format!("received nothing since a snapshot at {at}"),
+        Some(Some(index)) => format!("received up to index {index} (at {at})"),
+        Some(None) => format!("last received an entry at {at}"),
         None if !analysis.covers(Source::Conversions, started) => {
-            "applied nothing that is still in the recording".to_string()
+            "received nothing that is still in the recording".to_string()
         }
         None if log.applies.is_empty() => "decoded no command".to_string(),
-        None => "applied nothing".to_string(),
+        None => "received nothing".to_string(),
     };
     if let Some(restart) = analysis.last_restart(server, Duration::ZERO, time) {
         progress += &format!(" after its restart at {}", format_seconds(restart.time()));

@@ -41,7 +41,7 @@ pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<
         return None;
     }
     let summary =
-        format!("diverging logs. The servers applied two different commands as entry {index}.");
+        format!("diverging logs. The servers received two different commands as entry {index}.");
     let rule = "no two servers apply different entries at one index (State Machine Safety, Figure \
                 3)";
     let diagnosis = Diagnosis::new(summary, rule)
@@ -123,7 +123,10 @@ pub(super) fn find_rollback_to_old_snapshot(
         .with_evidence(Citation::of_conversion(taken))
         .with_evidence(Citation::of_conversion(applied))
         .with_context(Some(Citation::of_conversion(next)))
-        .help("in InstallSnapshot, ignore a snapshot that ends at or before commitIndex")
+        .help(
+            "in InstallSnapshot, ignore a snapshot that ends at or before commitIndex, and \
+             install any later one",
+        )
         .help("send snapshots and entries on the apply channel from one thread, in index order")
         .help("if your service is meant to ignore old snapshots, check that it does");
     Some(diagnosis)
@@ -155,11 +158,12 @@ fn diagnose_skip_at_start(
         )
         .help_if(
             !has_snapshots || restart.is_some(),
-            "start lastApplied at 0, and do not persist it or take it from a persisted commitIndex",
+            "start lastApplied at the snapshot's index, or at 0 without one, and not at a \
+             persisted lastApplied or commitIndex",
         )
         .with_context(restart);
     if has_snapshots {
-        diagnosis.note("it had not restored a snapshot of the earlier entries".to_string())
+        diagnosis.note("it had not decoded a snapshot of the earlier entries".to_string())
     } else {
         diagnosis.with_layer(Some(Layer::Raft))
     }
@@ -197,7 +201,7 @@ fn diagnose_out_of_order_apply(
     // The service may have ignored a snapshot that Raft delivered in the right place.
     let is_service_suspect = !is_repeat && may_have_snapshot;
     let summary = format!(
-        "out-of-order apply. Server {server} applied {} right after entry {last_applied}.",
+        "out-of-order apply. Server {server} received {} right after entry {last_applied}.",
         jump.entry_name()
     );
     Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
@@ -272,19 +276,20 @@ fn diagnose_skip_after_snapshot(
         .with_evidence(Citation::of_conversion(restored))
         .with_evidence(Citation::of_conversion(jump.command).with_index(jump.index))
         .note(format!(
-            "the server that encoded the snapshot had applied nothing after entry {last_applied}"
+            "the server that encoded the snapshot had received nothing after entry {last_applied}"
         ))
         .help(
             "give Raft the index of the last entry that the service has applied, and read it under \
              the same lock as the state",
         )
-        .help_if(restart.is_some(), ATOMIC_SAVE_HELP)
         .help_if(
             restart.is_some(),
-            "after a restart, set lastApplied to the snapshot's index, and not to a persisted \
-             commitIndex",
+            "persist the snapshot and the trimmed log in one call, and after a restart, set \
+             lastApplied to the snapshot's index",
         )
-        .help("check that Raft keeps each snapshot together with its own index")
-        .help("check that Raft sends a snapshot to the service before the entries that follow it")
+        .help(
+            "check that Raft keeps each snapshot together with its own index, and sends it to the \
+             service before the entries that follow it",
+        )
         .with_context(restart)
 }

@@ -80,7 +80,7 @@ fn check_apply(
         )
         .help_if(
             snapshot.is_some() && index <= last_applied,
-            "ignore a snapshot that ends at or before commitIndex",
+            "ignore a snapshot that ends at or before commitIndex, and install any later one",
         );
     Some(diagnosis)
 }

@@ -224,7 +224,10 @@ pub(super) fn find_follower_rejecting_matching_log(analysis: &Analysis<'_>) -> O
                 "it rejected {} requests in a row",
                 count_streak(analysis, rejections.len())
             ))
-            .help("check that the handler stores every entry that it acknowledges, and keeps it");
+            .help(
+                "check that the handler stores every entry that it acknowledges, and keeps it \
+                 unless a later request conflicts with it",
+            );
         Some(diagnosis)
     })
 }
@@ -266,14 +269,13 @@ pub(super) fn find_rejection_after_snapshot(analysis: &Analysis<'_>) -> Option<D
                 "prevLogTerm and lastIncludedTerm were both {}",
                 last.index_term.as_sent()?
             ))
-            .help("in InstallSnapshot, skip a snapshot only if commitIndex already covers it")
             .help(
-                "in InstallSnapshot, take lastIncludedTerm from the request, not from your own \
-                   log",
+                "in InstallSnapshot of the current term, skip a snapshot if commitIndex already \
+                 covers it, and install any other",
             )
             .help(
-                "in AppendEntries, compare prevLogTerm with lastIncludedTerm at the snapshot's \
-                   index",
+                "take lastIncludedTerm from InstallSnapshot, not from your own log, and compare \
+                 prevLogTerm with it at the snapshot's index",
             )
             .help_if(
                 restart.is_some(),

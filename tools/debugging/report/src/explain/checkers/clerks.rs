@@ -37,7 +37,7 @@ pub(super) fn find_reused_request_id(analysis: &ServiceAnalysis<'_, '_>) -> Opti
         ))
         .help_if(
             is_same_client,
-            "increment the sequence number for each new operation",
+            "increment the sequence number for each new operation, but not for a retry",
         )
         .help_if(!is_same_client, "give each clerk a random 64-bit ID")
         .with_layer(Some(Layer::Clerk));

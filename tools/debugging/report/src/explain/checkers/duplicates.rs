@@ -12,8 +12,8 @@ use crate::explain::trace::{Attempt, OperationTrace, WriteFault};
 
 const EXACTLY_ONCE_RULE: &str = "a server applies each client request only once (section 8)";
 
-const DETECT_DUPLICATES_HELP: &str = "check for duplicates when you apply an entry, on every \
-                                      server, and remember each client's highest sequence number";
+const DETECT_DUPLICATES_HELP: &str = "when any server applies a write, skip it unless its \
+    sequence number is above the highest that the server has applied for that client";
 
 const REBUILD_DUPLICATE_TABLE_HELP: &str =
     "after a restart, a server must rebuild its duplicate table along with its values";
@@ -68,13 +68,13 @@ fn diagnose_changed_request_id(
     if ids.varying_fields.is_empty() && stable_id.len() > 1 {
         return None;
     }
-    let summary = "changed request ID. A clerk retried a write under a new ID, so it was applied \
-                   twice.";
+    let summary =
+        "changed request ID. A clerk retried a write under a new ID, and it took effect twice.";
     let diagnosis = Diagnosis::new(summary.to_string(), REQUEST_ID_RULE)
         .with_cause(last.cite_request())
         .with_evidence(first.cite_request())
         .note(format!("the requests differ in {sequence_field}"))
-        .help("choose the sequence number once, before the retry loop")
+        .help("choose a new sequence number once for each operation, before the retry loop")
         .with_layer(Some(Layer::Clerk));
     Some(diagnosis)
 }
@@ -103,7 +103,7 @@ fn diagnose_undetected_duplicate(
         return None;
     }
 
-    let summary = "duplicate write. A server applied a retried write twice.";
+    let summary = "duplicate write. A retried write took effect twice.";
     let log = analysis.command_log();
     let digests = write.digests();
     let mut applies = log.applies.iter().map(|apply| apply.event);

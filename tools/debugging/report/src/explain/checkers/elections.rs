@@ -351,7 +351,10 @@ pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option
     {
         let diagnosis = diagnosis
             .note(format!("the voter's reply had the old term {stale_term}"))
-            .help("in RequestVote, adopt the candidate's term before you fill in the reply");
+            .help(
+                "in RequestVote, adopt the candidate's term if it is newer, before you fill in \
+                 the reply",
+            );
         return Some(diagnosis);
     }
     Some(diagnosis.help(
@@ -515,7 +518,7 @@ fn diagnose_denied_votes(denials: &[&RaftRpc], voter_log: LogEnd) -> Option<Diag
             "its own log was no more up-to-date: its last term was at most {}",
             voter_log.term?
         ))
-        .help("clear votedFor when the term increases")
+        .help("clear votedFor whenever the term increases, and at no other time")
         .help("compare the last terms first, and the last indexes only if those are equal");
     Some(diagnosis)
 }

@@ -61,6 +61,6 @@ pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Opt
             diagnosis =
                 add_possible_causes_of_lost_entry(diagnosis, input, follower, entry, answered);
         }
-        Some(diagnosis.help(STORE_ENTRIES_HELP).help(TRUNCATION_HELP))
+        Some(diagnosis.help(TRUNCATION_HELP).help(STORE_ENTRIES_HELP))
     })
 }

@@ -105,7 +105,8 @@ fn diagnose_idle_server(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
     let diagnosis = diagnosis
         .help_if(
             has_best_log,
-            "do not reset the election timer for a denied vote, even if its term is newer",
+            "reset the election timer when you grant a vote, but not when you deny one, even if \
+             its term is newer",
         )
         .help_if(
             was_leader,

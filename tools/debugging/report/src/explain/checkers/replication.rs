@@ -189,7 +189,10 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
         if prev_index == 0 && !analysis.knows_committed(to, 1, last.sent) {
             let diagnosis = diagnose_wrong_rejection(analysis, first)
                 .note(repetitions)
-                .help("every log matches at prevLogIndex 0, so set success to true there");
+                .help(
+                    "every log matches at prevLogIndex 0, so accept such a request unless its \
+                     term is old",
+                );
             return Some(diagnosis);
         }
         // The leader has nowhere to back up to if the logs already match.
@@ -243,13 +246,13 @@ fn add_last_next_index_advance(
                 }))
                 .help_if(
                     overstates,
-                    "that reply has a higher index, but a follower may confirm only prevLogIndex \
-                     plus the entries in the request",
+                    "a follower's reply may confirm only prevLogIndex plus the entries in the \
+                     request",
                 )
                 .help_if(
                     last_index < stuck.index,
-                    "after a success, set matchIndex and nextIndex from the request that was sent, \
-                     not from the leader's current log or snapshot",
+                    "after a success, set matchIndex and nextIndex from the request that was \
+                     sent, not from the leader's current log or snapshot",
                 )
         }
         _ if !accepted.is_zero() => diagnosis.help(RESET_MATCH_INDEX_HELP),
@@ -260,7 +263,10 @@ fn add_last_next_index_advance(
             .help(RESET_MATCH_INDEX_HELP),
     };
     diagnosis
-        .help("check that each rejection lowers nextIndex, whatever hint the reply has")
+        .help(
+            "check that a rejection of the current prevLogIndex lowers nextIndex, whatever hint \
+             the reply has, but never below 1",
+        )
         .help_if(
             analysis.servers.has_snapshots,
             "send InstallSnapshot if the entry before nextIndex is no longer in the log",
@@ -304,7 +310,10 @@ pub(super) fn find_slow_log_backtracking(analysis: &Analysis<'_>) -> Option<Diag
                 "{rejection_count} requests in a row were rejected, from index {first_index} down \
                  to {last_index}"
             ))
-            .help("return the conflicting term and its first index, and skip that whole term");
+            .help(
+                "return the conflicting term and its first index, or the length of a log that is \
+                 too short, and back up that far at once",
+            );
         Some(diagnosis)
     })
 }
@@ -435,8 +444,8 @@ impl<'a> LeaderProgress<'a> {
             .with_context(self.deciding_reply.map(RaftRpc::cite_result))
             .note(replicas)
             .help(
-                "update matchIndex and commitIndex after each successful reply, and count the \
-                   leader itself",
+                "after each successful reply, update matchIndex, and commit the last entry of the \
+                 current term that a majority has, including the leader",
             );
         Some(diagnosis)
     }
@@ -547,7 +556,8 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
         .with_offender(server)
         .help_if(
             has_any_apply && matches!(cause.entry(), Entry::Rpc(_, RpcStage::ReplySent)),
-            "advance commitIndex on every AppendEntries that you accept, even a heartbeat",
+            "on every AppendEntries that you accept, even a heartbeat, raise commitIndex to \
+             leaderCommit, but no further than prevLogIndex plus the number of entries",
         )
         .help_if(
             has_any_apply,

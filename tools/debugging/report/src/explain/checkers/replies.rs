@@ -44,7 +44,7 @@ fn check_reply(
     }
     if attempt.request.has_unusual_reply {
         let summary =
-            "early return. A clerk returned from a write that its server had not applied.";
+            "early return. A clerk returned from a write whose entry its server had not received.";
         let diagnosis = Diagnosis::new(summary.to_string(), RETRY_RULE)
             .with_cause(Citation::of_operation(traced.operation))
             .with_evidence(handler.reply)
@@ -65,7 +65,7 @@ fn check_reply(
         )
     } else {
         let noun = if is_write { "write" } else { "Get" };
-        format!("early reply. Server {server} answered a {noun} before it applied its entry.")
+        format!("early reply. Server {server} answered a {noun} before it received its entry.")
     };
     let logs = analysis.applied_logs();
     let period = handler.arrived..=handler.answered;
@@ -78,6 +78,11 @@ fn check_reply(
         .with_offender(server)
         .with_cause(handler.reply)
         .with_context(other.map(Citation::of_conversion))
+        .help_if(
+            attempt.entries.is_empty(),
+            "check the result of `start`, and count a request as a duplicate only if it was \
+             applied",
+        )
         .help_if(analysis.is_replaying(&handler), REPLAYED_ENTRY_HELP)
         .help_if(
             restores.next().is_some(),
@@ -92,11 +97,6 @@ fn check_reply(
             other.is_none(),
             "report success only once the entry has arrived on the apply channel, also for a retry \
              or after a timeout",
-        )
-        .help_if(
-            attempt.entries.is_empty(),
-            "this request added no entry, so check the result of `start`, and that a request \
-             counts as a duplicate only if it was applied",
         );
     Some(diagnosis.blame_service(analysis, Layer::Server))
 }

@@ -69,7 +69,7 @@ pub(super) fn diagnose_skipped_write(
         .map(diagnose_unrestored_snapshot)
         .unwrap_or_else(|| {
             let summary = format!(
-                "skipped entries. Server {server} applied later commands, but not a completed \
+                "skipped entries. Server {server} received later commands, but not a completed \
                  write."
             );
             let unrecorded =

@@ -29,7 +29,7 @@ pub(super) fn find_unanswered_applied_request(
         return None;
     }
     let summary =
-        format!("stuck handler. Server {server} applied a request, but never answered it.");
+        format!("stuck handler. Server {server} received a request's entry, but never replied.");
     let rule = "a server replies once it has applied the request's entry (section 5.3)";
     let diagnosis = Diagnosis::new(summary, rule)
         .with_offender(server)
@@ -101,7 +101,8 @@ pub(super) fn find_stuck_handler(analysis: &ServiceAnalysis<'_, '_>) -> Option<D
     let diagnosis = diagnosis
         .help_if(
             is_reelected,
-            "a reelected leader commits its older entries only along with a new one",
+            "do not wait for an entry of an older term, which a reelected leader commits only \
+             along with a new one",
         )
         .help_if(
             new_term.is_some(),
