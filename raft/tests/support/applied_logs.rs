@@ -4,8 +4,8 @@ use crate::config::{Command, STATE_MACHINE_SAFETY_CITATION};
 use harness::record;
 use parking_lot::Mutex;
 use raft::ApplyMsg;
-use std::collections::{HashMap, HashSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 const APPLY_IN_ORDER_CITATION: &str = "All Servers, rule 1 (Figure 2 of the Raft paper)";
 
@@ -21,6 +21,7 @@ pub struct AppliedLogs {
     pub max_index: AtomicUsize,
     /// The length of the string that accompanies each command, or 0 if there is none.
     pub padding_bytes: usize,
+    has_warned_of_repeat: AtomicBool,
 }
 
 impl AppliedLogs {
@@ -31,6 +32,23 @@ impl AppliedLogs {
             ignored: Mutex::default(),
             max_index: AtomicUsize::new(0),
             padding_bytes,
+            has_warned_of_repeat: AtomicBool::new(false),
+        }
+    }
+
+    /// Prints a warning if `msg` has one of the indexes in `received`, and adds its index to them.
+    /// Each start of a server needs a new set, because a restarted server applies its log again.
+    ///
+    /// The Go tests allow such a repeat, so it does not fail the test.
+    pub fn warn_if_repeated(&self, server: usize, msg: &ApplyMsg, received: &mut BTreeSet<usize>) {
+        let index = msg.command_index;
+        let is_repeat = msg.command_valid && !received.insert(index);
+        if is_repeat && !self.has_warned_of_repeat.swap(true, Ordering::Relaxed) {
+            harness::warn(&format!(
+                "server {server} applied entry {index} twice, without a restart in between\n  \
+                 this costs no points, but Lab 3's service needs each entry exactly once\n  \
+                 help: send only the entries after lastApplied, and never lower lastApplied"
+            ));
         }
     }
 
