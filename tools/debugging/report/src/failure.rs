@@ -206,6 +206,11 @@ impl Failure {
         self.details = join_parts(&[&self.details, lines.trim_end()]);
     }
 
+    /// Adds a line after the other notes.
+    pub fn add_note(&mut self, line: &str) {
+        self.notes = join_parts(&[&self.notes, line]);
+    }
+
     /// Keeps only the first details, because a diagnosis says more than the rest. The test's help
     /// is kept as far as the diagnosis leaves room for it.
     pub fn shorten_details(&mut self) {

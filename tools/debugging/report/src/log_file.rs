@@ -2,13 +2,14 @@
 
 use crate::analysis::inference::Analysis;
 use crate::event_history::faults::partition_events;
+use crate::event_history::holds::{hold_duration, list_holds};
 use crate::report_input::ReportInput;
 use lines::{LogLine, LogSource};
 use record::{Invocation, LogBuffer};
 use std::time::Duration;
 
 /// Returns the contents of the log file. It has the lines that `RUST_LOG` would have printed,
-/// merged with the test's operations, crashes and partitions.
+/// merged with the test's operations and faults.
 pub(crate) fn format_log_file(
     analysis: &Analysis<'_>,
     input: &ReportInput<'_>,
@@ -51,7 +52,7 @@ fn dropped_lines_note(count: u64, position: &str) -> String {
     }
 }
 
-/// Returns log lines for the test's operations, crashes and partitions, in chronological order.
+/// Returns log lines for the test's operations and faults, in chronological order.
 fn test_event_lines(analysis: &Analysis<'_>) -> Vec<LogLine> {
     let mut lines = Vec::new();
     for event in analysis.servers.lives.iter() {
@@ -70,6 +71,15 @@ fn test_event_lines(analysis: &Analysis<'_>) -> Vec<LogLine> {
             "network",
             event.description,
         ));
+    }
+    let fault_line = |at, text| new_log_line(at, LogSource::Other, "fault", text);
+    for hold in list_holds(analysis) {
+        lines.push(fault_line(hold.at, hold.description));
+    }
+    for step in analysis.steps.as_slice() {
+        if hold_duration(step).is_none() {
+            lines.extend(step.act.describe().map(|text| fault_line(step.at, text)));
+        }
     }
     for operation in &analysis.operations {
         let Invocation { who, what, at } = &operation.call;

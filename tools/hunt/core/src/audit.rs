@@ -8,6 +8,7 @@
 
 mod append;
 mod finding;
+mod messages;
 mod persistence;
 mod replay;
 mod sample;

@@ -24,8 +24,8 @@ pub(crate) struct Event {
     pub(crate) index: Option<u64>,
     /// Whether the diagnosis rests on this event.
     pub(crate) is_evidence: bool,
-    /// Whether the event tells which snapshot its server has.
-    pub(super) is_latest_snapshot: bool,
+    /// Whether the event is shown although it is not evidence, as a server's newest snapshot is.
+    pub(super) is_pinned: bool,
     /// Whether this event is the root cause of the failure, which the test noticed only later.
     pub(crate) is_cause: bool,
     /// The number of the RPC whose handler the event is about, if any.
@@ -77,7 +77,7 @@ impl Event {
             server: None,
             index: None,
             is_evidence: false,
-            is_latest_snapshot: false,
+            is_pinned: false,
             is_cause: false,
             handled_rpc: None,
             called_function: None,
@@ -97,7 +97,7 @@ impl Event {
 
     /// Whether the event is shown however little room there is.
     pub(crate) fn is_required(&self) -> bool {
-        self.is_evidence || self.is_latest_snapshot
+        self.is_evidence || self.is_pinned
     }
 
     /// Returns the number of recorded events that the line stands for.

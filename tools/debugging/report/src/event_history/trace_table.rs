@@ -6,13 +6,15 @@ mod threads;
 mod verification;
 
 use super::event::{Anchor, Event};
+use super::holds::hold_events;
 use super::wording::{describe, shorten};
 use crate::analysis::citation::{CitableRpc, Citation, Entry};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::text::{format_seconds, wrap_line};
+use crate::explain::client_requests::return_time;
 use crate::explain::command_log::Fate;
 use crate::explain::service_analysis::ServiceAnalysis;
-use crate::explain::trace::{Attempt, Trace, WriteFault, result_contains_write};
+use crate::explain::trace::{Attempt, OperationTrace, Trace, WriteFault, result_contains_write};
 use record::HistoryEntry;
 use std::fmt;
 
@@ -74,11 +76,13 @@ impl TraceTable {
                         _ => None,
                     }),
             );
+        let follows_get = is_witness_suspect(trace, diagnosis);
         let mut entry_count = MAX_LISTED_ENTRIES;
         loop {
-            let mut table = TraceTable::new(analysis, trace, &cited_rpcs, entry_count);
+            let mut table = TraceTable::new(analysis, trace, follows_get, &cited_rpcs, entry_count);
             if entry_count == 0 || table.to_string().lines().count() <= MAX_TRACE_LINES {
                 table.add_cited_events(analysis, &citations);
+                table.add_holds(analysis, trace);
                 if let Some(row) = cited_rpcs.first().and_then(|number| table.row_of(*number)) {
                     row.event.is_cause = true;
                 }
@@ -88,39 +92,53 @@ impl TraceTable {
         }
     }
 
-    /// Words `trace`, and lists up to `entry_count` entries individually.
+    /// Words `trace`, and lists up to `entry_count` entries individually. The table has all
+    /// requests of the subject, or of the witness if `follows_get` is set.
     fn new(
         analysis: &ServiceAnalysis<'_, '_>,
         trace: &Trace<'_>,
+        follows_get: bool,
         cited_rpcs: &[usize],
         entry_count: usize,
     ) -> TraceTable {
         let subject = &trace.subject;
-        let mut rows = attempts::describe_operation(analysis, subject, cited_rpcs, entry_count);
-        let remark = match &trace.witness {
-            Some((get, wrong)) => {
-                rows.extend(attempts::describe_briefly(analysis, get, cited_rpcs));
-                let is_in_result = result_contains_write(get.operation, subject.operation);
-                match wrong.fault {
-                    WriteFault::Missing if is_in_result && !wrong.is_exact => {
-                        "which a Get had out of order"
-                    }
-                    WriteFault::Missing => "which a later Get missed",
-                    WriteFault::Repeated if wrong.is_exact => "which took effect twice",
-                    WriteFault::Repeated => "whose value a Get returned twice",
-                }
-            }
-            None if trace.pending().is_some() => "which has not returned",
-            None => "after which the test failed",
+        let in_full = |traced, called| {
+            attempts::describe_operation(analysis, traced, called, cited_rpcs, entry_count)
         };
-        let main_attempt = select_main_attempt(analysis, trace);
+        let briefly =
+            |traced, called| attempts::describe_briefly(analysis, traced, called, cited_rpcs);
+        let (followed, row_groups) = match &trace.witness {
+            Some((get, _)) if follows_get => {
+                let mut called = "write called".to_string();
+                if let Some(at) = return_time(subject.operation) {
+                    called += &format!("; returned at {}", format_seconds(at));
+                }
+                (get, [briefly(subject, called), in_full(get, "Get called")])
+            }
+            Some((get, _)) => {
+                let called = format!("{} was called", name_operation(get.operation));
+                (subject, [in_full(subject, "called"), briefly(get, called)])
+            }
+            None => (subject, [in_full(subject, "called"), Vec::new()]),
+        };
+        let name = if follows_get {
+            "the write"
+        } else {
+            "this operation"
+        };
+        let main_attempt = select_main_attempt(analysis, followed);
         TraceTable {
-            heading: format!("Trace of {}, {remark}", name_operation(subject.operation)),
-            rows,
-            notes: notes::describe_log(analysis, trace, main_attempt, entry_count),
-            main_citation: main_attempt.map_or(Citation::of_operation(subject.operation), |main| {
-                main.request.cite_reply()
-            }),
+            heading: format!(
+                "Trace of {}, {}",
+                name_operation(followed.operation),
+                describe_fault(trace, follows_get)
+            ),
+            rows: row_groups.into_iter().flatten().collect(),
+            notes: notes::describe_log(analysis, trace, name, main_attempt, entry_count),
+            main_citation: main_attempt
+                .map_or(Citation::of_operation(followed.operation), |main| {
+                    main.request.cite_reply()
+                }),
         }
     }
 
@@ -138,17 +156,36 @@ impl TraceTable {
                 _ => false,
             };
             if !has_row && let Some(event) = describe(analysis, citation) {
-                let later = self.rows.iter().position(|row| row.event.at > event.at);
-                let row = Row {
-                    event,
-                    place: String::new(),
-                    role: "",
-                    start: String::new(),
-                    omitted_count: 0,
-                };
-                self.rows.insert(later.unwrap_or(self.rows.len()), row);
+                self.insert_event(event);
             }
         }
+    }
+
+    /// Adds the pauses and holds of the server that handled the main request.
+    fn add_holds(&mut self, analysis: &ServiceAnalysis<'_, '_>, trace: &Trace<'_>) {
+        let Some(server) = self.main_citation.server() else {
+            return;
+        };
+        let operations = || trace.operations().map(|traced| traced.operation);
+        let begin = operations().map(|operation| operation.call.at).min();
+        let end = operations().map(|one| return_time(one).unwrap_or(analysis.end));
+        let period = begin.unwrap_or_default()..=end.max().unwrap_or_default();
+        for event in hold_events(analysis, server, period) {
+            self.insert_event(event);
+        }
+    }
+
+    /// Adds a row that has only the event's description, before the first later row.
+    fn insert_event(&mut self, event: Event) {
+        let later = self.rows.iter().position(|row| row.event.at > event.at);
+        let row = Row {
+            event,
+            place: String::new(),
+            role: "",
+            start: String::new(),
+            omitted_count: 0,
+        };
+        self.rows.insert(later.unwrap_or(self.rows.len()), row);
     }
 
     /// Returns the cells of each row after its time. An event that is no request has only one.
@@ -223,6 +260,49 @@ impl fmt::Display for TraceTable {
     }
 }
 
+/// Whether the Get that showed a write to be wrong is the suspect, rather than that write.
+fn is_witness_suspect(trace: &Trace<'_>, diagnosis: Option<&Diagnosis>) -> bool {
+    let Some((get, _)) = &trace.witness else {
+        return false;
+    };
+    match diagnosis
+        .and_then(|one| one.proof.first())
+        .map(|cause| cause.entry())
+    {
+        Some(Entry::Rpc(number, _)) => get.attempts.iter().any(|a| a.request.number == number),
+        Some(Entry::Call(id) | Entry::Return(id)) => id == get.operation.id,
+        Some(_) => false,
+        None => get.successful_handler().is_none(),
+    }
+}
+
+/// Returns the clause of the heading that says what is wrong about the followed operation.
+fn describe_fault(trace: &Trace<'_>, follows_get: bool) -> String {
+    let Some((get, wrong)) = &trace.witness else {
+        return match trace.pending() {
+            Some(_) => "which has not returned".to_string(),
+            None => "after which the test failed".to_string(),
+        };
+    };
+    let is_out_of_order =
+        !wrong.is_exact && result_contains_write(get.operation, trace.subject.operation);
+    if follows_get {
+        let write = name_operation(trace.subject.operation);
+        return match wrong.fault {
+            WriteFault::Missing if is_out_of_order => format!("which had {write} out of order"),
+            WriteFault::Missing => format!("which missed {write}"),
+            WriteFault::Repeated => format!("which showed {write} twice"),
+        };
+    }
+    let clause = match wrong.fault {
+        WriteFault::Missing if is_out_of_order => "which a Get had out of order",
+        WriteFault::Missing => "which a later Get missed",
+        WriteFault::Repeated if wrong.is_exact => "which took effect twice",
+        WriteFault::Repeated => "whose value a Get returned twice",
+    };
+    clause.to_string()
+}
+
 /// Whether `diagnosis` cites a client's request, and needs no RPC between servers for its proof.
 fn rests_on_requests(analysis: &ServiceAnalysis<'_, '_>, diagnosis: &Diagnosis) -> bool {
     let is_between_servers = |citation: &Citation| match citation.entry() {
@@ -248,19 +328,19 @@ fn waits_for_service(analysis: &ServiceAnalysis<'_, '_>, trace: &Trace<'_>) -> b
     })
 }
 
-/// Returns the attempt that completed the subject, or else the one that still waits, or else the
-/// last one that reached a leader.
+/// Returns the attempt that completed the operation, or else the one that still waits, or else the
+/// last one that reached a leader or any server.
 fn select_main_attempt<'t, 'a>(
     analysis: &ServiceAnalysis<'_, '_>,
-    trace: &'t Trace<'a>,
+    traced: &'t OperationTrace<'a>,
 ) -> Option<&'t Attempt<'a>> {
-    let subject = &trace.subject;
-    let mut attempts = subject.attempts.iter();
-    subject
+    let attempts = || traced.attempts.iter();
+    traced
         .final_attempt()
-        .or(subject.waiting_attempt(analysis))
-        .or_else(|| attempts.rfind(|attempt| attempts::is_on_leader(analysis, attempt)))
-        .or(subject.attempts.last())
+        .or(traced.waiting_attempt(analysis))
+        .or_else(|| attempts().rfind(|attempt| attempts::is_on_leader(analysis, attempt)))
+        .or_else(|| attempts().rfind(|attempt| attempt.request.arrived.is_some()))
+        .or(traced.attempts.last())
 }
 
 /// Names an operation, as in `client 3's put("k", "v")`.

@@ -1,7 +1,8 @@
 //! Turns the audits' findings into failure messages.
 
 use super::append::AcknowledgedAppend;
-use super::replay::ReplayOutcome;
+use super::messages::MessageLog;
+use super::replay::{self, ReplayOutcome};
 use cluster::DiskCopy;
 use harness::{Diagnosis, Failure, FailureKind, record};
 use judge::{EntryPromise, TermPromise, VotePromise};
@@ -34,7 +35,7 @@ impl AuditFinding {
         self
     }
 
-    fn note(mut self, text: String) -> AuditFinding {
+    pub(super) fn note(mut self, text: String) -> AuditFinding {
         self.diagnosis = self.diagnosis.note(text);
         self
     }
@@ -306,6 +307,8 @@ pub(super) struct RestartedCluster<'a> {
     pub(super) started_at: Duration,
     /// The key that the audit read.
     pub(super) key: &'a str,
+    /// What the restarted servers sent.
+    pub(super) messages: &'a MessageLog,
 }
 
 impl RestartedCluster<'_> {
@@ -316,6 +319,16 @@ impl RestartedCluster<'_> {
     fn headline(&self, consequence: &str) -> String {
         let time = format_time(self.crashed_at);
         format!("Service audit: a crash of all servers at {time} would {consequence}")
+    }
+
+    /// Adds notes on what the elected server sent and decoded after the restart.
+    fn add_leaders_messages(&self, finding: AuditFinding) -> AuditFinding {
+        let server = self.leader_state.server;
+        let decoded = replay::describe_decoded_since(server, self.started_at);
+        let messages = self.messages.describe(server).into_iter();
+        messages
+            .fold(finding, AuditFinding::note)
+            .note(format!("its service decoded {decoded}"))
     }
 
     /// Creates the part that all findings about an `append` have in common. `observation` says what
@@ -336,7 +349,7 @@ impl RestartedCluster<'_> {
         } else {
             ""
         };
-        AuditFinding::new(self.headline(consequence), server, summary, rule)
+        let finding = AuditFinding::new(self.headline(consequence), server, summary, rule)
             .with_event(
                 append.returned_at,
                 format!("Append({key:?}, {value:?}) of {client} was acknowledged"),
@@ -348,7 +361,8 @@ impl RestartedCluster<'_> {
             .note(format!(
                 "the audit restarted all servers from their persisted states and elected server \
                  {server}. {observation}"
-            ))
+            ));
+        self.add_leaders_messages(finding)
     }
 
     /// Reports that `append` was missing after the restart. `replay` says how the server had
@@ -509,7 +523,7 @@ impl RestartedCluster<'_> {
     /// `timeout`.
     pub(super) fn no_answer(&self, timeout: Duration) -> AuditFinding {
         let server = self.leader_state.server;
-        AuditFinding::new(
+        let finding = AuditFinding::new(
             self.headline("stop the service"),
             server,
             "no progress. The service does not answer after a restart.".to_string(),
@@ -523,9 +537,10 @@ impl RestartedCluster<'_> {
             "the audit restarted all servers from their persisted states and elected server \
              {server}. A Get did not return within {} s",
             timeout.as_secs()
-        ))
-        .note(EITHER_LAYER_NOTE.into())
-        .help("check how a restarted server restores its state, and how it catches up")
+        ));
+        self.add_leaders_messages(finding)
+            .note(EITHER_LAYER_NOTE.into())
+            .help("check how a restarted server restores its state, and how it catches up")
     }
 }
 

@@ -97,6 +97,25 @@ pub(super) fn digests_decoded_since(server: usize, time: Duration) -> Vec<u64> {
     })
 }
 
+/// Lists the types of the values that `server` has decoded since `time`, in order, as in
+/// "1 Store, 4 Op".
+pub(super) fn describe_decoded_since(server: usize, time: Duration) -> String {
+    let type_names = harness::record::with_cluster_events(|events| {
+        let events = events.service_events.iter();
+        let decoded = events.filter(|e| e.server == server && !e.is_encoding && e.at >= time);
+        Vec::from_iter(decoded.map(|event| event.type_name))
+    });
+    if type_names.is_empty() {
+        return "nothing".to_string();
+    }
+    let runs = type_names.chunk_by(|one, next| one == next).map(|run| {
+        let (path, _) = run[0].split_once('<').unwrap_or((run[0], ""));
+        let name = path.rsplit("::").next().unwrap_or(path);
+        format!("{} {name}", run.len())
+    });
+    Vec::from_iter(runs).join(", ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

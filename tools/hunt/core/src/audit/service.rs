@@ -130,6 +130,7 @@ impl ServiceAudit {
             leader_state: crash.states[leader],
             started_at,
             key: self.key,
+            messages: throwaway.messages(),
         };
         let value = self.read_key(throwaway, restart);
         let counts = count_appends(&value);

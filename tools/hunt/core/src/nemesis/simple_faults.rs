@@ -4,7 +4,7 @@ use super::{Nemesis, has_too_many_threads};
 use crate::fault::Fault;
 use crate::random::{percent, random_micros, random_millis};
 use cluster::{Action, CrashPoint};
-use harness::StallGuard;
+use harness::{StallGuard, record};
 use rand::RngExt;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -127,6 +127,12 @@ impl Nemesis<'_> {
         // Stall a thread first, so that the crash can fall between a change of state and persisting
         // it, even if no message is sent in between.
         let stall = percent(50).then(|| StallGuard::for_server(server, MAX_STALL_BEFORE_CRASH));
+        if let Some(Some(_)) = stall {
+            record::with_cluster_events(|events| {
+                let stalls = &mut events.stalls_before_crashes;
+                stalls.push((record::elapsed(), server));
+            });
+        }
         self.cluster.inject_crash(server);
         drop(stall);
         self.cluster.kill_crashed();

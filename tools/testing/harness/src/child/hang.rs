@@ -1,5 +1,6 @@
 //! Explains why threads are stuck, with a wait-for graph and a thread dump.
 
+mod blocked;
 mod findings;
 mod pending_rpc;
 mod snapshot;
@@ -7,6 +8,7 @@ mod snapshot;
 mod tests;
 mod wait_graph;
 
+pub(super) use blocked::describe_blocked_threads;
 pub(super) use pending_rpc::format_pending_rpcs;
 
 use super::thread_groups::{self, ThreadEntry, ThreadGroup};

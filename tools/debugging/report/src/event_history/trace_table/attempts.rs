@@ -1,6 +1,6 @@
 //! The rows of a trace, which show an operation's requests and what the servers did with them.
 
-use super::{Row, TEXT_END_CHARS, name_operation, threads};
+use super::{Row, TEXT_END_CHARS, threads};
 use crate::analysis::citation::CitableRpc;
 use crate::analysis::facts::Role;
 use crate::analysis::text::format_seconds;
@@ -60,14 +60,18 @@ enum Outcome {
 pub(super) fn describe_operation(
     analysis: &ServiceAnalysis<'_, '_>,
     traced: &OperationTrace<'_>,
+    called: &str,
     cited: &[usize],
     entry_count: usize,
 ) -> Vec<Row> {
     let common_id = traced.common_id();
     let called = match (traced.attempts.is_empty(), common_id.is_empty()) {
-        (true, _) => "called; no request was recorded".to_string(),
-        (false, true) => "called".to_string(),
-        (false, false) => format!("called; its requests have {}", format_id_fields(&common_id)),
+        (true, _) => format!("{called}; no request was recorded"),
+        (false, true) => called.to_string(),
+        (false, false) => format!(
+            "{called}; its requests have {}",
+            format_id_fields(&common_id)
+        ),
     };
     let mut rows = vec![clerk_row(traced, traced.operation.call.at, called)];
 
@@ -98,6 +102,7 @@ pub(super) fn describe_operation(
 pub(super) fn describe_briefly(
     analysis: &ServiceAnalysis<'_, '_>,
     traced: &OperationTrace<'_>,
+    mut called: String,
     cited: &[usize],
 ) -> Vec<Row> {
     let last = traced
@@ -109,11 +114,11 @@ pub(super) fn describe_briefly(
     let mut shown = Vec::from_iter(&traced.attempts);
     shown.retain(|attempt| numbers.contains(&attempt.request.number));
 
-    let total = traced.attempts.len();
-    let omitted_count = total - shown.len();
-    let mut called = format!("{} was called", name_operation(traced.operation));
-    if omitted_count > 0 {
-        called += &format!("; {omitted_count} of {total} requests left out");
+    let omitted_count = traced.attempts.len() - shown.len();
+    match omitted_count {
+        0 => {}
+        1 => called += "; 1 request left out",
+        count => called += &format!("; {count} requests left out"),
     }
     let mut rows = vec![Row {
         omitted_count,

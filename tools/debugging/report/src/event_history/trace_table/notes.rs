@@ -10,7 +10,11 @@ use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, Delivery, OperationTrace, Trace, WriteFault};
 use crate::partitions::format_server_list;
 use record::ServiceEvent;
+use std::collections::BTreeMap;
 use std::time::Duration;
+
+/// The number of writes that are listed between two copies of a write.
+const MAX_LISTED_WRITES: usize = 2;
 
 /// A server whose state matters at some time.
 #[derive(Clone, Copy)]
@@ -33,10 +37,11 @@ impl Reader {
 }
 
 /// Returns the notes for `trace`. At least one entry gets a note of its own, and at most
-/// `entry_count` do.
+/// `entry_count` do. `name` is what the notes call the subject.
 pub(super) fn describe_log(
     analysis: &ServiceAnalysis<'_, '_>,
     trace: &Trace<'_>,
+    name: &str,
     main_attempt: Option<&Attempt<'_>>,
     entry_count: usize,
 ) -> Vec<String> {
@@ -62,14 +67,21 @@ pub(super) fn describe_log(
     if !unlisted.is_empty() {
         notes.push(summarize_entries(analysis, &unlisted));
     }
+    if trace.witness.is_some() {
+        notes.extend(describe_writes_between_copies(analysis, subject));
+    }
     if !analysis.covers(Source::Requests, subject.operation.call.at) {
-        notes.push("its first requests may no longer be in the recording".to_string());
+        notes.push(format!(
+            "the first requests of {name} may no longer be in the recording"
+        ));
     } else if subject.attempts.is_empty() {
         // The row of the call says that there was no request.
     } else if !subject.has_all_entries {
-        notes.push("it may have entries that the lab could not tie to a request".to_string());
+        notes.push(format!(
+            "{name} may have entries that the lab could not tie to a request"
+        ));
     } else if entries.is_empty() {
-        notes.push("no log entry holds this operation".to_string());
+        notes.push(format!("no log entry holds {name}"));
     } else if entry_count > 0 && analysis.applied_logs().sent.has_no_ops() {
         notes.push("these indexes count Raft's no-op entries".to_string());
     }
@@ -137,6 +149,42 @@ fn describe_entry(
             format!("{label}: replaced by {name}{deliveries}")
         }
     }
+}
+
+/// If `write` was committed more than once, lists the other writes to its key that were committed
+/// between the first and the last copy. Those of the same client come first.
+fn describe_writes_between_copies(
+    analysis: &ServiceAnalysis<'_, '_>,
+    write: &OperationTrace<'_>,
+) -> Option<String> {
+    let log = analysis.command_log();
+    let committed_index = |e: &LogEntry<'_>| e.index.filter(|_| log.fate(e) == Fate::Committed);
+    let first = write.entries().filter_map(committed_index).min()?;
+    let last = write.entries().filter_map(committed_index).max()?;
+    let own = write.operation;
+    let mut others = BTreeMap::new();
+    for request in analysis.requests.iter().filter(|one| !one.is_auxiliary) {
+        let other = &analysis.operations[request.operation];
+        let what = &other.call.what;
+        if other.id == own.id || what.written_value().is_none() || what.key() != own.call.what.key()
+        {
+            continue;
+        }
+        let entries = request.start_calls.iter().flat_map(|n| &log.entries[*n]);
+        for index in entries.filter_map(committed_index) {
+            if first < index && index < last {
+                others.insert((other.call.who != own.call.who, index, other.id), other);
+            }
+        }
+    }
+    let listed = others.iter().take(MAX_LISTED_WRITES);
+    let mut clauses = Vec::from_iter(
+        listed.map(|((_, index, _), other)| format!("{} at index {index}", name_operation(other))),
+    );
+    if others.len() > clauses.len() {
+        clauses.push(format!("{} more to this key", others.len() - clauses.len()));
+    }
+    (!others.is_empty()).then(|| format!("writes between its copies: {}", clauses.join(", ")))
 }
 
 /// Names the operation for which the call of `start` with this number was made.
