@@ -28,8 +28,8 @@ const PERSIST_ENTRIES_HELP: &str =
 const KEEP_ENTRIES_RULE: &str = "a server removes an entry only if it conflicts with a leader's \
                                  (Figure 2, AppendEntries, step 3)";
 
-pub(crate) const TRUNCATION_HELP: &str = "truncate the log only at a conflicting entry, because \
-    an old AppendEntries can arrive late; on a conflict, delete that entry and all that follow";
+pub(crate) const TRUNCATION_HELP: &str = "truncate the log only at a conflicting entry, and \
+    always at one; a request can arrive late";
 
 const STOP_IN_NEW_TERM_HELP: &str =
     "stop sending or retrying a request once currentTerm has changed";

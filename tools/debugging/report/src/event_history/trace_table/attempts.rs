@@ -23,6 +23,9 @@ const MAX_VALUE_CHARS: usize = 8;
 /// The number of waiting handlers in one row whose lines are compared. Each needs a backtrace.
 const MAX_LOCATED_HANDLERS: usize = 20;
 
+/// A row whose requests span more than this says when the last one arrived.
+const MAX_BURST_TIME: Duration = Duration::from_secs(1);
+
 const NO_REPLY: &str = "has not replied";
 
 /// What attempts must have in common to share a row, besides the words of their outcomes.
@@ -292,10 +295,13 @@ fn describe_group(analysis: &ServiceAnalysis<'_, '_>, group: &Group<'_, '_>) -> 
     {
         text = text.replace(NO_REPLY, &format!("still waits at {place}"));
     }
+    if requests.len() > 1 {
+        text = format!("{}x {text}", requests.len());
+    }
     if let Some(last) = requests.iter().map(time).max()
-        && requests.len() > 1
+        && last > time(&request) + MAX_BURST_TIME
     {
-        text = format!("{}x {text}; until {}", requests.len(), format_seconds(last));
+        text += &format!("; until {}", format_seconds(last));
     }
 
     let anchor = Anchor::Rpc {

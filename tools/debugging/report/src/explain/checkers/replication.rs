@@ -264,8 +264,8 @@ fn add_last_next_index_advance(
     };
     diagnosis
         .help(
-            "check that a rejection of the current prevLogIndex lowers nextIndex, whatever hint \
-             the reply has, but never below 1",
+            "check that a rejection lowers nextIndex, whatever its hint, but never below \
+             matchIndex + 1",
         )
         .help_if(
             analysis.servers.has_snapshots,
