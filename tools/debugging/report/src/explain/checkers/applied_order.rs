@@ -264,20 +264,31 @@ fn diagnose_skip_after_snapshot(
     let server = command.server;
     // If it is unknown which server encoded the snapshot, the evidence starts with the restore.
     let taken = find_snapshot_source(analysis, restored).unwrap_or(restored);
-    let restart = analysis
-        .last_restart(server, taken.at, restored.at)
-        .or_else(|| analysis.last_restart(taken.server, taken.at, restored.at));
     let summary = format!(
         "snapshot gap. Server {server} skipped the entries between its snapshot and entry {index}."
     );
-    Diagnosis::new(summary, SNAPSHOT_COVERAGE_RULE)
-        .with_offender(server)
+    diagnose_snapshot_gap(analysis, summary, taken, restored)
         .with_cause(Citation::of_conversion(taken).with_index(last_applied))
         .with_evidence(Citation::of_conversion(restored))
         .with_evidence(Citation::of_conversion(jump.command).with_index(jump.index))
         .note(format!(
             "the server that encoded the snapshot had received nothing after entry {last_applied}"
         ))
+}
+
+/// Gives the rule and the advice for entries that are missing right after a snapshot, which was
+/// encoded in the event `taken`.
+pub(super) fn diagnose_snapshot_gap(
+    analysis: &ServiceAnalysis<'_, '_>,
+    summary: String,
+    taken: &ServiceEvent,
+    restored: &ServiceEvent,
+) -> Diagnosis {
+    let restart = analysis
+        .last_restart(restored.server, taken.at, restored.at)
+        .or_else(|| analysis.last_restart(taken.server, taken.at, restored.at));
+    Diagnosis::new(summary, SNAPSHOT_COVERAGE_RULE)
+        .with_offender(restored.server)
         .help(
             "give Raft the index of the last entry that the service has applied, and read it under \
              the same lock as the state",

@@ -1,5 +1,6 @@
 //! Checkers for a snapshot that Raft acknowledged, but that the service never restored.
 
+use super::applied_order::diagnose_snapshot_gap;
 use super::service_evidence::{
     CONSECUTIVE_ENTRIES_HELP, EITHER_LAYER_NOTE, STATE_MACHINE_RULE, is_stuck_since,
 };
@@ -8,7 +9,7 @@ use crate::analysis::coverage::Source;
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::raft_rpc::RaftRpc;
 use crate::analysis::text::format_time;
-use crate::explain::applied_logs::OutOfOrderApply;
+use crate::explain::applied_logs::{OutOfOrderApply, find_snapshot_source};
 use crate::explain::command_log::LogEntry;
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::Delivery;
@@ -51,7 +52,7 @@ pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Optio
 }
 
 /// Explains that a server skipped the write in `entry`. It applied the later command `next` without
-/// having applied the write or restored a snapshot.
+/// having applied the write or restored a snapshot that can include it.
 pub(super) fn diagnose_skipped_write(
     analysis: &ServiceAnalysis<'_, '_>,
     entry: &LogEntry<'_>,
@@ -64,6 +65,11 @@ pub(super) fn diagnose_skipped_write(
     let index = entry.index;
     let snapshot = acknowledged_snapshots(analysis, server, started)
         .find(|rpc| rpc.has_arrived_by(next.at) && index.is_some() && rpc.index >= index);
+    if snapshot.is_none()
+        && let Some(diagnosis) = diagnose_write_after_snapshot(analysis, started, next)
+    {
+        return diagnosis;
+    }
     let restart = analysis.last_restart(server, entry.call.at, next.at);
     let diagnosis = snapshot
         .map(diagnose_unrestored_snapshot)
@@ -87,6 +93,36 @@ pub(super) fn diagnose_skipped_write(
     diagnosis
         .with_evidence(Citation::of_conversion(next))
         .with_context(restart)
+}
+
+/// Explains a skipped write if `next` is the first command after a snapshot that the server, which
+/// last started at `started`, restored.
+fn diagnose_write_after_snapshot(
+    analysis: &ServiceAnalysis<'_, '_>,
+    started: Duration,
+    next: &ServiceEvent,
+) -> Option<Diagnosis> {
+    let server = next.server;
+    let logs = analysis.applied_logs();
+    let restored = logs
+        .snapshots_restored_by(server, started, next.at)
+        .last()?;
+    let first = logs
+        .commands_applied_by(server)
+        .find(|command| command.at >= restored.at)?;
+    if !std::ptr::eq(first, next) {
+        return None;
+    }
+    let taken = find_snapshot_source(analysis, restored).unwrap_or(restored);
+    let summary = format!(
+        "snapshot gap. Server {server} skipped a write between its snapshot and the next command."
+    );
+    let diagnosis = diagnose_snapshot_gap(analysis, summary, taken, restored)
+        .with_evidence(Citation::of_conversion(taken))
+        .with_evidence(Citation::of_conversion(restored))
+        .with_evidence(Citation::of_conversion(next))
+        .note(EITHER_LAYER_NOTE.to_string());
+    Some(diagnosis)
 }
 
 /// Finds a key/value server that stopped applying commands after its Raft server acknowledged a
