@@ -291,14 +291,14 @@ fn describe_fault(trace: &Trace<'_>, follows_get: bool) -> String {
         return match wrong.fault {
             WriteFault::Missing if is_out_of_order => format!("which had {write} out of order"),
             WriteFault::Missing => format!("which missed {write}"),
-            WriteFault::Repeated => format!("which showed {write} twice"),
+            WriteFault::Repeated => format!("which showed {write} more than once"),
         };
     }
     let clause = match wrong.fault {
         WriteFault::Missing if is_out_of_order => "which a Get had out of order",
         WriteFault::Missing => "which a later Get missed",
-        WriteFault::Repeated if wrong.is_exact => "which took effect twice",
-        WriteFault::Repeated => "whose value a Get returned twice",
+        WriteFault::Repeated if wrong.is_exact => "which took effect more than once",
+        WriteFault::Repeated => "whose value a Get returned more than once",
     };
     clause.to_string()
 }

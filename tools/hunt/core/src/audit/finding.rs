@@ -482,10 +482,10 @@ impl RestartedCluster<'_> {
     pub(super) fn repeated_append(&self, append: &AcknowledgedAppend) -> AuditFinding {
         self.finding_for_append(
             "apply an Append twice",
-            "repeated write. An Append took effect twice after a restart.".to_string(),
+            "repeated write. An Append took effect again after a restart.".to_string(),
             EXACTLY_ONCE_RULE,
             append,
-            "A Get then returned a value that contains that Append twice",
+            "A Get then returned a value that contains that Append more than once",
         )
         .note(EITHER_LAYER_NOTE.into())
         .help_if(self.has_snapshot(), CONSISTENT_SNAPSHOT_HELP)

@@ -1,4 +1,4 @@
-//! A checker for writes that took effect twice.
+//! A checker for writes that took effect more than once.
 
 use super::request_ids::RequestIds;
 use super::service_evidence::{REQUEST_ID_RULE, SNAPSHOT_CONTENTS_HELP};
@@ -18,7 +18,7 @@ const DETECT_DUPLICATES_HELP: &str = "when any server applies a write, skip it u
 const REBUILD_DUPLICATE_TABLE_HELP: &str =
     "after a restart, a server must rebuild its duplicate table along with its values";
 
-/// Finds a write that took effect twice, and blames either the clerk for changing the request ID in
+/// Finds a write that took effect again, and blames either the clerk for changing the request ID in
 /// a retry or the server for not detecting the duplicate.
 pub(super) fn find_write_applied_twice(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
     let write = analysis.trace()?.write_with(WriteFault::Repeated)?;
@@ -69,7 +69,7 @@ fn diagnose_changed_request_id(
         return None;
     }
     let summary =
-        "changed request ID. A clerk retried a write under a new ID, and it took effect twice.";
+        "changed request ID. A clerk retried a write under a new ID, and it took effect again.";
     let diagnosis = Diagnosis::new(summary.to_string(), REQUEST_ID_RULE)
         .with_cause(last.cite_request())
         .with_evidence(first.cite_request())
@@ -103,7 +103,7 @@ fn diagnose_undetected_duplicate(
         return None;
     }
 
-    let summary = "duplicate write. A retried write took effect twice.";
+    let summary = "duplicate write. A retried write took effect more than once.";
     let log = analysis.command_log();
     let digests = write.digests();
     let mut applies = log.applies.iter().map(|apply| apply.event);
