@@ -1,6 +1,6 @@
 //! Runs a test in real time on its own thread, while the main thread acts as the watchdog.
 
-use super::stuck_warning::StuckCallMonitor;
+use super::stuck_warning::{self, StuckCallMonitor};
 use super::thread_leaks::BaselineThreads;
 use super::{current_thread, logger, service_observer, state_poller, thread_peak, watchdog};
 use crate::protocol::RunRequest;
@@ -61,5 +61,6 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     if test_thread.join().is_err() {
         watchdog::fail("the test's thread exited without a result");
     }
+    stuck_warning::wait_until_printed();
     watchdog::check_for_leaked_threads(&baseline)
 }

@@ -1,9 +1,11 @@
 //! Warns about a call into the solution that is stuck, so that a student in real time need not wait
 //! for the time limit. This cannot fail the test, because the other servers may be enough to pass.
 
-use super::{hang, output};
+use super::{hang, lock_ignoring_poison, output};
 use crate::terminal::wrap_message;
 use report::Explanation;
+use std::sync::Mutex;
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// How long a call must be stuck before the user is warned. Even an RPC to a disconnected server
@@ -13,6 +15,10 @@ const STUCK_WARNING_DELAY: Duration = Duration::from_secs(10);
 /// If two polls are further apart than this, the whole process was held up, for example because the
 /// machine was overloaded or asleep.
 const MAX_POLL_GAP: Duration = Duration::from_secs(2);
+
+/// The thread that prints the warning. Its backtraces can take long on a busy machine, and the
+/// watchdog must notice the time limit meanwhile.
+static WARNING_THREAD: Mutex<Option<JoinHandle<()>>> = Mutex::new(None);
 
 /// Watches for a stuck call during a test in real time.
 #[derive(Default)]
@@ -24,13 +30,17 @@ pub(super) struct StuckCallMonitor {
 }
 
 impl StuckCallMonitor {
-    /// Prints the warning if a call is stuck, unless it has been printed already.
+    /// Starts to print the warning if a call is stuck, unless that has happened already.
     pub(super) fn poll(&mut self) {
         if !self.has_warned
             && let Some(call) = self.advance_to(record::elapsed()).and_then(find_stuck_call)
         {
-            self.has_warned = true;
-            print_warning(&call);
+            // If no thread can be started, the next poll tries again.
+            let thread = std::thread::Builder::new()
+                .name("stuck-warning".to_string())
+                .spawn(move || print_warning(&call));
+            self.has_warned = thread.is_ok();
+            *lock_ignoring_poison(&WARNING_THREAD) = thread.ok();
         }
     }
 
@@ -43,6 +53,15 @@ impl StuckCallMonitor {
         self.last_poll = now;
         now.checked_sub(STUCK_WARNING_DELAY)
             .filter(|cutoff| *cutoff >= self.running_since)
+    }
+}
+
+/// Waits for a warning that is still being printed, so that it comes before the test's result.
+pub(super) fn wait_until_printed() {
+    let thread = lock_ignoring_poison(&WARNING_THREAD).take();
+    if let Some(thread) = thread {
+        // A panic on that thread has already failed the test.
+        let _ = thread.join();
     }
 }
 

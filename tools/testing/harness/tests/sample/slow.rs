@@ -12,6 +12,8 @@ pub fn reports_slowly() {
     sleep(LONG_WAIT);
 }
 
+/// Also blocks all backtraces, so that the warning about the handler is as slow as on an overloaded
+/// machine. It is still unfinished ten seconds after the time limit.
 pub fn waits_for_a_stuck_handler() {
     let net = Network::new();
     let [(server, end), _] = super::start_locking_servers(&net);
@@ -23,6 +25,10 @@ pub fn waits_for_a_stuck_handler() {
     let _operation = harness::begin_operation("client 1", OpKind::Get("x".to_string()));
     labrpc::go("client 1", move || {
         end.call("Sample.Touch", &(), &mut 0_u64);
+    });
+    backtrace::trace(|_| {
+        sleep(Duration::from_secs(32));
+        false
     });
     sleep(LONG_WAIT);
 }
