@@ -12,6 +12,7 @@ mod brute_force;
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::panic::catch_unwind;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -450,8 +451,9 @@ fn a_hard_history_times_out() {
             "gave up too soon: {:?}",
             started.elapsed()
         );
+        // With a separate limit for each of 1000 parts, the two checks would take 100 s.
         assert!(
-            started.elapsed() < Duration::from_secs(5),
+            started.elapsed() < Duration::from_secs(30),
             "gave up too late: {:?}",
             started.elapsed()
         );
@@ -460,7 +462,10 @@ fn a_hard_history_times_out() {
 
 /// A model with slow steps, like one that replays a transaction. Each step sleeps for 30 ms. An
 /// operation's input is the [`Kind`] that the model reports for it.
-struct SlowModel;
+#[derive(Default)]
+struct SlowModel {
+    steps: AtomicUsize,
+}
 
 impl Model for SlowModel {
     type Input = Kind;
@@ -474,6 +479,7 @@ impl Model for SlowModel {
     fn init(&self) {}
 
     fn step(&self, _: &(), _: &Kind, _: &()) -> Option<()> {
+        self.steps.fetch_add(1, Ordering::Relaxed);
         sleep(Duration::from_millis(30));
         Some(())
     }
@@ -489,16 +495,13 @@ fn the_timeout_is_checked_at_every_model_step() {
             ret: call + 1,
         };
         let history: Vec<_> = (0..100).map(operation).collect();
-        let started = Instant::now();
+        let model = SlowModel::default();
         assert_eq!(
-            check_operations_timeout(&SlowModel, &history, Duration::from_millis(50)),
+            check_operations_timeout(&model, &history, Duration::from_millis(50)),
             CheckResult::Unknown
         );
-        assert!(
-            started.elapsed() < Duration::from_secs(1),
-            "gave up too late: {:?}",
-            started.elapsed()
-        );
+        let steps = model.steps.into_inner();
+        assert!(steps <= 2, "gave up only after {steps} steps");
     }
 }
 

@@ -1,7 +1,7 @@
 //! A test's failure. It stays data, also between processes, until it is displayed.
 //!
-//! A test's `assert!` or a solution's `panic!` can only supply text. This module alone reads the
-//! optional prefixes of such a message:
+//! A test's `assert!` or a solution's `panic!` can only supply text. This module turns the
+//! optional prefixes of such a message into fields:
 //!
 //! ```text
 //! LABEL: the rest of the headline

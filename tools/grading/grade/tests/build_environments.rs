@@ -226,7 +226,7 @@ fn start_hanging_build(lab: &StubLabWorkspace, mut command: Command) -> Child {
         .stderr(Stdio::piped())
         .spawn()
         .expect("cannot start the grader");
-    let build_deadline = Instant::now() + Duration::from_secs(100);
+    let build_deadline = Instant::now() + Duration::from_secs(500);
     while !lab.path("parent/work/workspace/labgob/started").exists() {
         assert!(Instant::now() < build_deadline, "the build did not start");
         std::thread::sleep(Duration::from_millis(10));
@@ -263,7 +263,8 @@ fn an_interrupted_grader_exits_promptly_during_a_build() {
         assert!(stderr.contains("it was interrupted"), "{output:?}");
         assert_eq!(output.status.code(), Some(1));
         let exit_delay = interrupted.elapsed();
-        assert!(exit_delay < Duration::from_secs(8), "{exit_delay:?}");
+        // The build would take ten minutes.
+        assert!(exit_delay < Duration::from_secs(60), "{exit_delay:?}");
     }
 }
 

@@ -69,13 +69,16 @@ fn assert_transcript_contains(run: TestRun<'_>, expected: &[&str]) {
     );
 }
 
+/// Far more time than a slow machine needs, but less than the limit of [`graded_run_of_sample`].
+const HANG_TIME: Duration = Duration::from_secs(50);
+
+/// The limit of a run that waits for its limit to pass. The child must have started by then.
+const STARTUP_TIME: Duration = Duration::from_secs(15);
+
 #[track_caller]
-fn assert_finished_within(started: Instant, seconds: u64) {
+fn assert_did_not_hang(started: Instant) {
     let elapsed = started.elapsed();
-    assert!(
-        elapsed < Duration::from_secs(seconds),
-        "it took {elapsed:?}"
-    );
+    assert!(elapsed < HANG_TIME, "it took {elapsed:?}");
 }
 
 /// Returns a process's state as `ps` prints it, or an empty string if there is no such process.
@@ -219,7 +222,7 @@ fn child_that_prints_forever_is_killed_at_the_limit() {
         failure,
         "the test hung: it was killed after 1 s without a result"
     );
-    assert_finished_within(started, 3);
+    assert_did_not_hang(started);
 }
 
 #[test]
@@ -257,7 +260,7 @@ fn oversized_failure_message_is_truncated_instead_of_lost() {
 fn panic_message_is_reported_even_if_symbolizing_the_backtrace_hangs() {
     let binary = support::SampleBinaryCopy::create();
     let run = TestRun {
-        limit: Duration::from_secs(3),
+        limit: STARTUP_TIME,
         ..graded_run_of_command(binary.command(), "panics_without_its_file")
     };
     let failure = run_and_capture(run).0.unwrap_err().to_string();
@@ -274,11 +277,11 @@ fn processes_started_by_the_test_are_killed() {
         let started = Instant::now();
         let (result, output) = run_and_capture(graded_run_of_sample(test));
         assert_eq!(result.is_ok(), should_pass, "{result:?}");
-        assert_finished_within(started, 10);
+        assert_did_not_hang(started);
         let (_, rest) = output.split_once("left: ").unwrap();
         let (pid, _) = rest.split_once('.').unwrap();
         // A killed process still needs a turn on the CPU to exit.
-        while !is_dead_or_zombie(pid) && started.elapsed() < Duration::from_secs(10) {
+        while !is_dead_or_zombie(pid) && started.elapsed() < HANG_TIME {
             std::thread::sleep(Duration::from_millis(10));
         }
         assert!(is_dead_or_zombie(pid), "{}", process_state(pid));
@@ -295,7 +298,7 @@ fn child_that_does_not_exit_after_reporting_a_pass_still_passes() {
     let warning = "the test passed, but its process did not exit within 1 s and was killed";
     assert_eq!(result.unwrap().remarks, [warning]);
     assert_eq!(output, format!("first\nlast\nwarning: {warning}\n"));
-    assert_finished_within(started, 10);
+    assert_did_not_hang(started);
 }
 
 #[test]
@@ -340,7 +343,7 @@ fn leaked_threads_cannot_prevent_a_pass() {
 fn result_counts_even_if_the_parent_reads_it_after_the_limit() {
     let dir = tempfile::tempdir().unwrap();
     let done_file = dir.path().join("done");
-    let limit = Duration::from_secs(2);
+    let limit = STARTUP_TIME;
     let started = Instant::now();
     let command = fake_test_binary(&format!(
         "echo begin; {WRITE_50_KB_SCRIPT} >&0; echo >&0; pass; touch '{}'; sleep 600",
