@@ -54,6 +54,8 @@ async function testFailingOperationsRpcs() {
     "the trace names the server",
     cells.some(([, server, , , outcome]) => server === "0" && outcome?.includes("replied")),
   );
+  const isWide = (row) => row.lastElementChild.offsetWidth > row.offsetWidth / 2;
+  check("each outcome has most of the trace's width", rows.every(isWide));
   check("the trace has its notes", trace.includes("when it replied, server 0 had"));
 }
 

@@ -3,7 +3,8 @@
 
 await askDriver("screenshot", "stale-read");
 assert(textOf("#message").includes("Why: stale read"), "the diagnosis");
-assert(textOf("#cluster-caption").startsWith("✗ Stale read."), "the headline");
+assert(/^✗ .*server 0/i.test(textOf("#cluster-caption")), "the caption names the event");
+assert(!/stale read/i.test(textOf("#cluster-caption")), "the caption repeats no diagnosis");
 
 const files = Array.from(textOf("#message").matchAll(/ \((\w+)\.rs:\d+\)/g), (match) => match[1]);
 const isStudentFile = (name) => ["raft", "server", "client", "common"].includes(name);

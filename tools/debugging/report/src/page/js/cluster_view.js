@@ -124,12 +124,11 @@ function showClusterAt(time) {
   clusterSection.dispatchEvent(new Event("moved"));
 }
 
-// Returns the diagnosis, or else describes the failure, if its moment is on the screen.
+// Describes the failure's decisive event, if it is on the screen. The header has the diagnosis.
 function describeShownFailure() {
   const cause = failureCauseItem();
   const item = cause ?? failureItem;
   if (!item || Math.min(clusterTimeFor(item), testEnd) !== clusterTime) return undefined;
-  if (data.diagnosis) return `✗ ${capitalize(data.diagnosis.summary)}`;
   if (!cause) return `✗ ${item.kind === "failure" ? item.what : itemHeading(item)}`;
   if (typeof data.cause === "number") return `✗ ${capitalize(data.story[data.cause].what)}.`;
   const { lane, index } = failureItem;

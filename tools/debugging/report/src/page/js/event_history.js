@@ -45,10 +45,7 @@ function createTraceTable() {
     row.insertCell().append(createElement("button", toSecondsText(data.story[index].t, 4)));
     // The last cell also takes the room of the empty ones before it.
     const leading = cells.slice(0, -1).filter(Boolean);
-    for (const text of leading) row.insertCell().textContent = text;
-    const outcome = row.insertCell();
-    outcome.textContent = cells[cells.length - 1];
-    outcome.colSpan = TRACE_COLUMNS.length - 1 - leading.length;
+    for (const text of [...leading, cells[cells.length - 1]]) row.insertCell().textContent = text;
     if (index === data.cause) row.className = "error";
     row.addEventListener("click", () => revealEvent(index));
   });
