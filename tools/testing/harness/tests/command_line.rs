@@ -7,6 +7,8 @@
 
 mod support;
 
+use std::io::{BufRead, BufReader};
+use std::process::Stdio;
 use support::{SampleBinaryCopy, capture_output, run_sample, sample_command};
 use tempfile::TempDir;
 
@@ -47,6 +49,30 @@ fn failure_shows_source_lines_in_the_output_and_the_html_report() {
             assert!(!output.text.contains(hidden), "{}", output.text);
         }
     }
+}
+
+#[test]
+fn stuck_call_gets_a_warning_before_the_time_limit() {
+    let (reader, writer) = std::io::pipe().unwrap();
+    let mut child = sample_command(&["--exact", "waits_for_a_stuck_handler"])
+        .stdin(Stdio::null())
+        .stdout(writer.try_clone().unwrap())
+        .stderr(writer)
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(reader).lines().map(Result::unwrap);
+    let warning = lines.find(|line| line.starts_with("warning: "));
+    let details = lines.next();
+    child.kill().unwrap();
+    child.wait().unwrap();
+
+    assert_eq!(
+        warning.unwrap(),
+        "warning: the clerk's get(\"x\") has been stuck for 10 s. The test goes on."
+    );
+    let details = details.unwrap();
+    let expected = "still in its handler: Sample.Touch to server 0, sent at";
+    assert!(details.contains(expected), "{details}");
 }
 
 #[test]

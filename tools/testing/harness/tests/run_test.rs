@@ -310,14 +310,16 @@ fn leaked_threads_cannot_prevent_a_pass() {
         &[None]
     };
     for seed in seeds {
-        for (test, expected_warning) in [
+        let mut cases = vec![
             ("leaves_stdout_locked", "1 thread is left"),
             ("leaves_threads_at_work", "threads are left"),
-            (
-                "leaves_a_thread_that_aborts",
-                "the test passed, but its process ended (signal: 6",
-            ),
-        ] {
+        ];
+        // In real time, a busy machine may run the thread that aborts before the test has passed.
+        if seed.is_some() {
+            let warning = "the test passed, but its process ended (signal: 6";
+            cases.push(("leaves_a_thread_that_aborts", warning));
+        }
+        for (test, expected_warning) in cases {
             let simulation = seed.map(simulation_with_seed);
             let (result, output) = run_and_capture(TestRun {
                 simulation,

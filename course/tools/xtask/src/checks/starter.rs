@@ -20,6 +20,9 @@ const MIN_LEAKED_LINE_CHARS: usize = 50;
 const MAX_LINES_OF_MAKE_NEXT: usize = 50;
 /// The starter's servers are idle and the tests only wait for them, so several can run at once.
 const CONCURRENT_TESTS: usize = 4;
+/// A test that has not failed by now hangs. The slowest ones need half a minute, and the tests' own
+/// time limit would end a hang after two minutes, with a message.
+const HANG_TIMEOUT: Duration = Duration::from_secs(110);
 
 pub fn check_archive(context: &Context<'_>) -> Result<()> {
     // This also builds lab3.tar in the scratch folder.
@@ -227,13 +230,11 @@ pub fn check_tests_fail_cleanly(context: &Context<'_>) -> Result<()> {
 fn assert_tests_fail_with_messages(context: &Context<'_>, tests: &[(&str, String)]) -> Result<()> {
     let mut running = Vec::new();
     for (package, test) in tests {
-        // The churn tests inject faults for 16 s, and then submit commands for 10 s.
-        let timeout = Duration::from_secs(if test.contains("churn") { 40 } else { 20 });
         let process = context.start(cmd!(
             context.shell,
             "cargo test --quiet -p {package} --test test_test -- --exact {test}"
         ))?;
-        running.push((test, process, Instant::now() + timeout));
+        running.push((test, process, Instant::now() + HANG_TIMEOUT));
     }
     for (test, mut process, deadline) in running {
         let has_exited = process.wait(deadline.saturating_duration_since(Instant::now()))?;

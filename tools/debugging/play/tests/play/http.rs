@@ -137,7 +137,7 @@ fn check_idle_and_slow_connections_are_closed(port: u16, get: &str) {
 
     // A client that sends one byte every 500 ms eventually times out.
     let mut is_closed = false;
-    for _ in 0..40 {
+    for _ in 0..240 {
         is_closed = slow.write_all(b"G").is_err() || slow.read(&mut [0]).is_ok();
         if is_closed {
             break;

@@ -21,7 +21,7 @@ use many_runs::{
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use slow::{reports_slowly, waits_for_a_stuck_handler};
+use slow::{reports_slowly, waits_for_a_stuck_handler, warns_slowly};
 use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::fs::File;
@@ -59,7 +59,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 78] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 79] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -80,7 +80,7 @@ const SAMPLE_TESTS: [harness::Test; 78] = sample_tests! {
     partner_waits partner_signals panics_in_a_slow_kill never_checks_its_rule warns_with_some_seeds
     prints_megabytes
     warns_and_fails
-    reports_slowly waits_for_a_stuck_handler
+    reports_slowly waits_for_a_stuck_handler warns_slowly
 };
 
 fn main() -> ExitCode {
@@ -247,6 +247,9 @@ fn misses_an_element() {
     panic!("missing element \"x 0 1 y\" in Append result");
 }
 
+/// The test waits here until a request has reached the handler that never returns.
+static LAST_ATTEMPT_ARRIVED: Barrier = Barrier::new(2);
+
 /// A server that forwards each request to the next server, or answers it if it is the last one.
 struct ForwardingServer(Option<ClientEnd>);
 
@@ -266,6 +269,7 @@ impl ForwardingServer {
         if let Some(other) = &self.0 {
             other.call("Sample.Get", args, reply);
         } else if args.attempt == 3 {
+            LAST_ATTEMPT_ARRIVED.wait();
             sleep(LONG_WAIT);
         } else {
             reply.value = Some(format!("</script> of {}", args.key));
@@ -398,7 +402,7 @@ fn exchanges_messages() {
     labrpc::go("another client", move || {
         call_get(3, &mut GetReply::default());
     });
-    sleep(Duration::from_millis(50));
+    LAST_ATTEMPT_ARRIVED.wait();
     panic!("get wrong value");
 }
 

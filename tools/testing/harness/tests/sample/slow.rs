@@ -12,9 +12,23 @@ pub fn reports_slowly() {
     sleep(LONG_WAIT);
 }
 
-/// Also blocks all backtraces, so that the warning about the handler is as slow as on an overloaded
-/// machine. It is still unfinished ten seconds after the time limit.
 pub fn waits_for_a_stuck_handler() {
+    with_stuck_handler(|| ());
+}
+
+/// Blocks all backtraces, so that the warning about a stuck handler is as slow as on an overloaded
+/// machine. It is still unfinished ten seconds after the time limit.
+pub fn warns_slowly() {
+    with_stuck_handler(|| {
+        backtrace::trace(|_| {
+            sleep(Duration::from_secs(32));
+            false
+        });
+    });
+}
+
+/// Starts a client's call that never returns, runs `meanwhile`, and then hangs.
+fn with_stuck_handler(meanwhile: fn()) {
     let net = Network::new();
     let [(server, end), _] = super::start_locking_servers(&net);
     record::set_server_count(2);
@@ -26,9 +40,6 @@ pub fn waits_for_a_stuck_handler() {
     labrpc::go("client 1", move || {
         end.call("Sample.Touch", &(), &mut 0_u64);
     });
-    backtrace::trace(|_| {
-        sleep(Duration::from_secs(32));
-        false
-    });
+    meanwhile();
     sleep(LONG_WAIT);
 }
