@@ -30,7 +30,12 @@ pub(crate) fn explain_violations(
     let mut counterexamples = Vec::new();
     for part in &parts {
         let prefix = &part.prefixes[0];
-        let note = describe_violation(operations, part, prefix, clock_offset);
+        let anomaly = find_anomaly(operations, part, prefix);
+        // The failure report follows the first violation.
+        if counterexamples.is_empty() {
+            focus_on_anomaly(anomaly.as_ref());
+        }
+        let note = describe_violation(operations, part, prefix, anomaly, clock_offset);
         text += &format!("\n  {}", note.replace('\n', "\n    "));
         counterexamples.push(Counterexample {
             order: to_recording_ids(&prefix.order),
@@ -43,6 +48,25 @@ pub(crate) fn explain_violations(
     text
 }
 
+/// Finds what is wrong with the result of the get that cannot follow `prefix`.
+fn find_anomaly<'a>(
+    operations: &'a [KvOperation],
+    part: &PartExplanation,
+    prefix: &Prefix,
+) -> Option<ReadAnomaly<'a>> {
+    let get = &operations[*prefix.refused.first()?];
+    let same_key: Vec<&KvOperation> = part.operations.iter().map(|i| &operations[*i]).collect();
+    find_read_anomaly(&same_key, get)
+}
+
+fn focus_on_anomaly(anomaly: Option<&ReadAnomaly<'_>>) {
+    match anomaly {
+        Some(ReadAnomaly::Unseen(write)) => harness::record::focus_on_text(&write.input.value),
+        Some(ReadAnomaly::Repeated(value)) => harness::record::focus_on_repeated_text(value),
+        None => {}
+    }
+}
+
 /// Describes why the operations on one key are not linearizable. `prefix` is the longest sequence
 /// of those operations that the checker could linearize, and the description blames a get that
 /// cannot come next. `clock_offset` is the time from the start of the test to the start of the
@@ -51,6 +75,7 @@ fn describe_violation(
     operations: &[KvOperation],
     part: &PartExplanation,
     prefix: &Prefix,
+    anomaly: Option<ReadAnomaly<'_>>,
     clock_offset: Duration,
 ) -> String {
     let key = &operations[part.operations[0]].input.key;
@@ -71,14 +96,12 @@ fn describe_violation(
     let called = format_time(get.call);
     let returned = format_time(get.ret);
     let result = harness::excerpt(&get.output.value);
-    let same_key: Vec<&KvOperation> = part.operations.iter().map(|i| &operations[*i]).collect();
     let mut lines = vec![format!(
         "a get({key:?}) that ran from {called} to {returned} returned {result}"
     )];
-    match find_read_anomaly(&same_key, get) {
+    match anomaly {
         Some(ReadAnomaly::Unseen(write)) => {
             let value = &write.input.value;
-            harness::record::focus_on_text(value);
             let verb = format!("{:?}", write.input.op).to_lowercase();
             lines.push(format!(
                 "it missed {verb}({key:?}, {value:?}), which completed earlier, at {}",
@@ -86,7 +109,6 @@ fn describe_violation(
             ));
         }
         Some(ReadAnomaly::Repeated(value)) => {
-            harness::record::focus_on_repeated_text(value);
             lines.push(format!(
                 "it contains {value:?} more often than that was written"
             ));

@@ -4,7 +4,7 @@
 //! failing thread's most recent activity.
 
 use crate::clock::elapsed;
-use crate::recording::{TEST_INFO, lock, with_cluster_events, with_operations};
+use crate::recording::{FAILURE_DETAILS, with_cluster_events, with_operations};
 use crate::server_calls::current_server;
 use std::cell::Cell;
 use std::cmp::Reverse;
@@ -76,21 +76,23 @@ pub fn focus_on_client(name: &str) {
     }
 }
 
-/// Makes the failure report search for `text`, such as an appended value that is missing.
+/// Makes the failure report search for `text`, such as an appended value that is missing. Call this
+/// on the thread that is about to fail the test.
 pub fn focus_on_text(text: &str) {
-    lock(&TEST_INFO).sought = text.to_string();
+    FAILURE_DETAILS.with_borrow_mut(|details| details.sought = text.to_string());
 }
 
 /// Like [`focus_on_text`], for a value that was written once but appears more than once in a read.
 pub fn focus_on_repeated_text(text: &str) {
     focus_on_text(text);
-    lock(&TEST_INFO).is_repeated = true;
+    FAILURE_DETAILS.with_borrow_mut(|details| details.is_repeated = true);
 }
 
 /// Records the property or rule that the upcoming failure violates, with its place in the paper.
-/// An example is "State Machine Safety (Figure 3 of the Raft paper)".
+/// An example is "State Machine Safety (Figure 3 of the Raft paper)". Call this on the thread that
+/// is about to fail the test.
 pub fn set_violated_property(name: &'static str) {
-    lock(&TEST_INFO).violated = Some(name);
+    FAILURE_DETAILS.with_borrow_mut(|details| details.violated = Some(name));
 }
 
 /// Remembers the operation or command event that the calling thread just recorded.

@@ -4,6 +4,7 @@ use crate::clock::unique_timestamp;
 use crate::cluster_events::ClusterEvents;
 use crate::operations::Operations;
 use crate::rpcs::RecordedRpcs;
+use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -11,13 +12,13 @@ use std::time::Duration;
 /// Whether [`enable`] has been called. Until then, only client operations are recorded.
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 
-pub(crate) static TEST_INFO: Mutex<TestInfo> = Mutex::new(TestInfo {
-    title: String::new(),
-    sought: String::new(),
-    is_repeated: false,
-    violated: None,
-});
+thread_local! {
+    /// What this thread has said about the failure that it is about to report. Several threads may
+    /// be about to fail, and only the first is reported. The title is not set here.
+    pub(crate) static FAILURE_DETAILS: RefCell<TestInfo> = RefCell::default();
+}
 
+static TITLE: Mutex<String> = Mutex::new(String::new());
 static OPERATIONS: Mutex<Operations> = Mutex::new(Operations::new());
 static CLUSTER_EVENTS: Mutex<ClusterEvents> = Mutex::new(ClusterEvents::new());
 static RPCS: Mutex<RecordedRpcs> = Mutex::new(RecordedRpcs::new());
@@ -74,10 +75,13 @@ pub fn is_enabled() -> bool {
 
 /// Records the test's printed title.
 pub fn set_title(title: &str) {
-    lock(&TEST_INFO).title = title.to_string();
+    *lock(&TITLE) = title.to_string();
 }
 
-/// Returns the test's title, and the details that the test provided about its failure.
+/// Returns the test's title, and the details that the calling thread provided about its failure.
 pub fn test_info() -> TestInfo {
-    lock(&TEST_INFO).clone()
+    TestInfo {
+        title: lock(&TITLE).clone(),
+        ..FAILURE_DETAILS.with_borrow(TestInfo::clone)
+    }
 }
