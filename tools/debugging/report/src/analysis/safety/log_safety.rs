@@ -638,6 +638,13 @@ fn check_applied_entry(
     if Some(applied_term) > append.term {
         return None;
     }
+    // The consistency check covers earlier entries only if the leader's own log is valid. If its
+    // terms decrease between `index` and prevLogIndex, even a correct follower may accept.
+    let carried_entry = append.index < Some(index);
+    let previous_term = append.index_term.rank();
+    if !carried_entry && previous_term.is_some_and(|term| term < leader_entry_term) {
+        return None;
+    }
 
     // The server is not to blame if a newer leader restored the entry, if another leader told it
     // that the index is committed, or if it may have committed the index as a leader itself.
@@ -664,7 +671,6 @@ fn check_applied_entry(
     );
 
     let restart = analysis.last_restart(server, append.answered.unwrap_or(at), at);
-    let carried_entry = append.index < Some(index);
     let rule = if restart.is_some() && carried_entry {
         PERSIST_ENTRIES_RULE
     } else if carried_entry {
