@@ -3,7 +3,7 @@
 
 await askDriver("screenshot", "stale-read");
 assert(textOf("#message").includes("Why: stale read"), "the diagnosis");
-assert(/^✗ .*server 0/i.test(textOf("#cluster-caption")), "the caption names the event");
+assert(/^✗ Server \d .* value: "a"/.test(textOf("#cluster-caption")), "the caption has the reply");
 assert(!/stale read/i.test(textOf("#cluster-caption")), "the caption repeats no diagnosis");
 
 const files = Array.from(textOf("#message").matchAll(/ \((\w+)\.rs:\d+\)/g), (match) => match[1]);
