@@ -16,6 +16,10 @@ use support::sample_command;
 /// A shell command that writes a lot of text, but little enough to fit in a pipe or socket buffer.
 const WRITE_50_KB_SCRIPT: &str = "{ head -c 50000 /dev/zero | tr '\\0' x; }";
 
+/// Far more time than a slow machine needs, but less than the ten minutes for which the hanging
+/// samples sleep. The slowest sample spins for two CPU seconds, which can take a minute.
+const HANG_TIME: Duration = Duration::from_secs(500);
+
 /// Returns the settings with which the grader would run a sample test.
 fn graded_run_of_sample(test: &str) -> TestRun<'_> {
     graded_run_of_command(sample_command(&[]), test)
@@ -26,7 +30,7 @@ fn graded_run_of_command(command: Command, test: &str) -> TestRun<'_> {
     TestRun {
         launch: command.into(),
         test,
-        limit: Duration::from_secs(60),
+        limit: HANG_TIME,
         trust: TrustLevel::Foreign,
         workspace: None,
         simulation: None,
@@ -68,9 +72,6 @@ fn assert_transcript_contains(run: TestRun<'_>, expected: &[&str]) {
         "a graded test writes no report: {transcript}"
     );
 }
-
-/// Far more time than a slow machine needs, but less than the limit of [`graded_run_of_sample`].
-const HANG_TIME: Duration = Duration::from_secs(50);
 
 /// The limit of a run that waits for its limit to pass. The child must have started by then.
 const STARTUP_TIME: Duration = Duration::from_secs(15);
@@ -453,7 +454,7 @@ fn a_busy_loop_is_a_limit_of_the_simulator_but_a_deadlock_is_not() {
             ..graded_run_of_sample(test)
         };
         let finished = harness::run_test_with_details(run, &mut |_| ());
-        assert!(finished.result.is_err(), "{test}");
-        assert_eq!(finished.is_simulator_limit, is_limit, "{test}");
+        let failure = finished.result.expect_err(test);
+        assert_eq!(finished.is_simulator_limit, is_limit, "{test}: {failure}");
     }
 }
