@@ -85,9 +85,10 @@ pub const BUGS: &[Bug] = &[
             ("raft", "test_reliable_churn_2c"),
             ("kvraft", "test_persist_one_client_3a"),
         ],
-        // A new leader that lost its log may serve a read before it has applied anything.
+        // A new leader that lost its log may serve a read before it has applied anything, or commit
+        // other commands at the indexes that it lost.
         diagnoses: "lost entry|wrong rejection|vote for an outdated log.* in a restart|\
-                    stuck follower|stale read.* before it had caught up",
+                    stuck follower|stale read.* before it had caught up|diverging logs",
     },
     Bug {
         name: "NoBackup",
