@@ -342,6 +342,10 @@ impl Design {
         if 4 * self.max_timeout_ms > 5000 {
             self.sleeps_through_timeouts = false;
         }
+        // The manual warns that both together are too slow for `test_figure8_unreliable_2c`.
+        if self.backup == Backup::Exponential {
+            self.max_entries_per_rpc = self.max_entries_per_rpc.max(1000);
+        }
         if self.reads == Reads::Lease {
             self.ignores_early_candidates = true;
         }
