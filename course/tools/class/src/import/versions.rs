@@ -43,6 +43,7 @@ pub fn split_into_uploads(mut unsplit: Submission, lab: Lab) -> Vec<Submission> 
         }
     };
     for upload in &mut uploads {
+        upload.sequence = find_canvas_number(upload).unwrap_or(upload.sequence);
         upload.identity.fingerprint = Some(compute_fingerprint(upload));
     }
     uploads
@@ -143,11 +144,9 @@ fn split_files(unsplit: Submission) -> Vec<Submission> {
         return vec![unsplit];
     }
     let to_upload = |paths: Vec<PathBuf>| {
-        let numbers = paths.iter().filter_map(|p| canvas_file_number(&unsplit, p));
         let holder = unsplit.paths.iter().find(|own| paths[0].starts_with(own));
         let folder = holder.filter(|path| path.is_dir()).cloned();
         Submission {
-            sequence: numbers.max().unwrap_or(unsplit.sequence),
             export_entry: unsplit.export_entry.clone().or(folder),
             has_separate_archives: paths.iter().any(|path| path.is_dir()),
             paths,
@@ -221,9 +220,15 @@ impl SourceFile {
     }
 }
 
-fn canvas_file_number(unsplit: &Submission, path: &Path) -> Option<i64> {
-    let (number, _) = lms::split_canvas_name(&file_name(path))?;
-    (*unsplit.system == lms::CANVAS).then_some(number)
+/// Returns Canvas's number for the newest file of the upload's solution. A later write-up does not
+/// make the solution newer.
+fn find_canvas_number(upload: &Submission) -> Option<i64> {
+    if *upload.system != lms::CANVAS {
+        return None;
+    }
+    let files = upload.paths.iter().filter(|path| may_hold_solution(path));
+    let numbers = files.filter_map(|path| Some(lms::split_canvas_name(&file_name(path))?.0));
+    numbers.max()
 }
 
 /// Lists the archives and the source files among `paths` and below them, except for build output.

@@ -211,6 +211,18 @@ fn days_late_for_a_write_up_do_not_make_the_code_late() {
 }
 
 #[test]
+fn a_later_write_up_does_not_make_older_code_the_newest() {
+    // The newer code is another member's, or in an archive.
+    for newer_code in ["team1_2_102_raft.rs", "team1_1_102_handin.tar"] {
+        let class = TestClass::new("Name,ID,Group\nAnna Bell,1,Team 1\nBen Cole,2,Team 1\n");
+        class.submit_solution("team1_1_101_raft.rs", 5);
+        class.submit_solution(newer_code, 8);
+        class.submit("team1_1_103_writeup.pdf", 1);
+        class.run_expecting_points(&["--attempt=latest"], &["8", "8"]);
+    }
+}
+
+#[test]
 fn a_late_folder_can_be_inside_a_students_folder() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_solution("abell/lab2-handin.tar", 5);
