@@ -89,7 +89,9 @@ impl Drop for GradingSession<'_> {
             let ledger = fs::read_to_string(self.class.path("results/ledger.csv"));
             println!("{:?}", self.teams);
             println!("{}\n{}", corrections.unwrap(), ledger.unwrap());
-            println!("To repeat this: FIRST_EVENING={} EVENINGS=1", self.seed);
+            // The transcript is printed last, and a failed check shows only the end of the output.
+            let advice = format!("To repeat this: FIRST_EVENING={} EVENINGS=1", self.seed);
+            self.class.transcript.borrow_mut().push_str(&advice);
         }
     }
 }
