@@ -7,9 +7,6 @@ use std::io;
 use std::time::Duration;
 
 #[doc(hidden)]
-pub use crate::imp::{find_timed_waiters, threads_holding_locks};
-
-#[doc(hidden)]
 pub use crate::options::Profiler as Meter;
 
 #[doc(hidden)]

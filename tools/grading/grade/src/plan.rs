@@ -93,7 +93,12 @@ pub enum Inconclusive {
     },
     /// The simulator could not finish a seed. `cause` is a clause, and `line` is the line of the
     /// solution at which the simulator gave up, if it found one.
-    SimulatorLimit { cause: String, line: Option<String> },
+    SimulatorLimit {
+        cause: String,
+        line: Option<String>,
+        /// Whether threads of crashed servers piled up, and had to be suspended.
+        is_caused_by_crashed_servers: bool,
+    },
     /// The run used up the time that it was given, or was given too little time to start in real
     /// time.
     OutOfTime { seeds_passed: u32 },
@@ -111,9 +116,23 @@ pub enum Obstacle {
 }
 
 impl Inconclusive {
+    fn is_caused_by_crashed_servers(&self) -> bool {
+        matches!(
+            self,
+            Inconclusive::SimulatorLimit {
+                is_caused_by_crashed_servers: true,
+                ..
+            }
+        )
+    }
+
     /// Returns what the course staff can do to get a result.
     fn advise_staff(&self) -> String {
         match self {
+            Inconclusive::PossibleMachineFailure {
+                obstacle: Obstacle::PolicyLimit,
+                ..
+            } => "Raise --memory and --processes, and regrade.".to_string(),
             Inconclusive::PossibleMachineFailure {
                 obstacle: Obstacle::LowThreadLimit,
                 ..
@@ -153,7 +172,7 @@ impl fmt::Display for Inconclusive {
                 let failure = failure.single_line_text();
                 write!(f, "it failed while {cause} ({failure})")
             }
-            Inconclusive::SimulatorLimit { cause, line } => match line {
+            Inconclusive::SimulatorLimit { cause, line, .. } => match line {
                 Some(line) => write!(f, "it could not be simulated ({cause}; see {line})"),
                 None => write!(f, "it could not be simulated ({cause})"),
             },
@@ -196,6 +215,12 @@ impl fmt::Display for UngradableTest {
             writeln!(
                 f,
                 "If the code at {line} loops without blocking or sleeping, fix it and submit again."
+            )?;
+        }
+        if self.simulation.is_caused_by_crashed_servers() {
+            writeln!(
+                f,
+                "Crashed servers kept running. Make each loop end after `kill`, and submit again."
             )?;
         }
         let advice = self
@@ -313,6 +338,7 @@ pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Re
                 obstacle: Obstacle::PolicyLimit,
                 ..
             } = real_time
+                && !limit.is_caused_by_crashed_servers()
             {
                 return Ok(NextAction::Record(Err(failure.clone())));
             }
@@ -358,6 +384,7 @@ mod tests {
         Inconclusive::SimulatorLimit {
             cause: "it spins".to_string(),
             line: Some("raft.rs:7".to_string()),
+            is_caused_by_crashed_servers: false,
         }
     }
 
@@ -449,10 +476,33 @@ mod tests {
     }
 
     #[test]
+    fn threads_of_crashed_servers_never_cause_a_zero() {
+        let overloaded = Inconclusive::SimulatorLimit {
+            cause: "no memory".to_string(),
+            line: None,
+            is_caused_by_crashed_servers: true,
+        };
+        let run = PlannedRun {
+            purpose: RunPurpose::ReplacingInconclusive(overloaded),
+            ..REAL_TIME_RUN
+        };
+        let at_limit = Inconclusive::PossibleMachineFailure {
+            failure: "no thread".into(),
+            cause: "it was at the limit of 2000 threads".to_string(),
+            obstacle: Obstacle::PolicyLimit,
+        };
+        let error = next_action_after_run(&run, RunResult::Inconclusive(at_limit)).unwrap_err();
+        let message = error.to_string();
+        assert!(message.contains("end after `kill`"), "{message}");
+        assert!(message.contains("Raise --memory"), "{message}");
+    }
+
+    #[test]
     fn a_slow_simulation_under_a_low_thread_limit_blames_the_limit_and_no_loop() {
         let slow = Inconclusive::SimulatorLimit {
             cause: "seed 1 had not finished after 60 s".to_string(),
             line: None,
+            is_caused_by_crashed_servers: false,
         };
         let run = PlannedRun {
             purpose: RunPurpose::ReplacingInconclusive(slow),

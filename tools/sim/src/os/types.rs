@@ -20,3 +20,13 @@ pub enum ExitCause {
     /// The kernel or another process killed it.
     Killed,
 }
+
+/// What happened on standard input.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StdinEvent {
+    /// A byte arrived, and was discarded.
+    Input,
+    /// The other end was closed.
+    Closed,
+}

@@ -1,6 +1,6 @@
 //! The platform layer for Linux and macOS.
 
-use super::types::{ExitCause, TerminalSize};
+use super::types::{ExitCause, StdinEvent, TerminalSize};
 use std::ffi::c_int;
 use std::fs::{DirBuilder, File};
 use std::io::{Error, Read, Result};
@@ -165,13 +165,26 @@ impl AsFd for NonblockingReader {
     }
 }
 
-/// Blocks until the other end of standard input, which must be a [`Socket`], is closed.
-pub fn wait_for_end_of_stdin() {
-    let _ = std::io::copy(&mut std::io::stdin().lock(), &mut std::io::sink());
+/// Waits at most `timeout` for an event on standard input, which must be a [`Socket`].
+pub fn wait_for_stdin(timeout: Duration) -> Option<StdinEvent> {
+    if !poll_for_input(&[std::io::stdin().as_fd()], timeout) {
+        return None;
+    }
+    let mut byte = 0_u8;
+    // SAFETY: the pointer is valid for writing one byte.
+    match unsafe { libc::read(libc::STDIN_FILENO, (&raw mut byte).cast(), 1) } {
+        1 => Some(StdinEvent::Input),
+        _ => Some(StdinEvent::Closed),
+    }
 }
 
 /// Blocks until one of `sources` has input or has ended, a signal arrives, or `timeout` has passed.
 pub fn wait_for_input(sources: &[BorrowedFd<'_>], timeout: Duration) {
+    poll_for_input(sources, timeout);
+}
+
+/// Like [`wait_for_input`], but returns whether one of `sources` can be read without blocking.
+fn poll_for_input(sources: &[BorrowedFd<'_>], timeout: Duration) -> bool {
     let to_entry = |source: &BorrowedFd<'_>| libc::pollfd {
         fd: source.as_raw_fd(),
         events: libc::POLLIN,
@@ -180,7 +193,7 @@ pub fn wait_for_input(sources: &[BorrowedFd<'_>], timeout: Duration) {
     let mut entries: Vec<libc::pollfd> = sources.iter().map(to_entry).collect();
     let millis = c_int::try_from(timeout.as_nanos().div_ceil(1_000_000)).unwrap_or(c_int::MAX);
     // SAFETY: the pointer and the length describe `entries`.
-    unsafe { libc::poll(entries.as_mut_ptr(), entries.len() as libc::nfds_t, millis) };
+    unsafe { libc::poll(entries.as_mut_ptr(), entries.len() as libc::nfds_t, millis) > 0 }
 }
 
 /// Makes reads from `source` fail instead of blocking.
@@ -250,6 +263,18 @@ pub fn process_cpu_time() -> Duration {
     // SAFETY: the pointer is valid for writes.
     unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut time) };
     Duration::new(time.tv_sec.max(0) as u64, time.tv_nsec.max(0) as u32)
+}
+
+/// Returns the largest number of bytes that this process has had in physical memory.
+pub fn peak_memory() -> Option<u64> {
+    // SAFETY: an all-zero `rusage` is valid, and the call only writes to it.
+    let usage = unsafe {
+        let mut usage: libc::rusage = std::mem::zeroed();
+        check_status(libc::getrusage(libc::RUSAGE_SELF, &mut usage)).ok()?;
+        usage
+    };
+    let unit_bytes = if cfg!(target_os = "macos") { 1 } else { 1024 };
+    Some(u64::try_from(usage.ru_maxrss).ok()? * unit_bytes)
 }
 
 /// Makes the kernel kill this process once it has used `limit` of CPU time, in whole seconds.
@@ -359,6 +384,33 @@ pub fn catch_first_interrupt() {
 /// Returns whether Ctrl-C was pressed after a call of [`catch_first_interrupt`].
 pub fn was_interrupted() -> bool {
     WAS_INTERRUPTED.load(Ordering::Relaxed)
+}
+
+/// Like [`catch_first_interrupt`], but does nothing and returns false if the program already
+/// handles or ignores Ctrl-C. Otherwise, the caller must follow up with [`resume_interrupts`].
+pub fn defer_interrupt() -> bool {
+    // SAFETY: an all-zero `sigaction` is valid, and the call only writes to it.
+    let handler = unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        libc::sigaction(libc::SIGINT, std::ptr::null(), &mut action);
+        action.sa_sigaction
+    };
+    let is_unhandled = handler == libc::SIG_DFL && !was_interrupted();
+    if is_unhandled {
+        catch_first_interrupt();
+    }
+    is_unhandled
+}
+
+/// Undoes [`defer_interrupt`], and ends the process if Ctrl-C was pressed in the meantime.
+pub fn resume_interrupts() {
+    // SAFETY: the calls take only integers.
+    unsafe {
+        libc::signal(libc::SIGINT, libc::SIG_DFL);
+        if was_interrupted() {
+            libc::raise(libc::SIGINT);
+        }
+    }
 }
 
 fn check_status(status: c_int) -> Result<()> {

@@ -10,7 +10,7 @@ pub use job::{GroupLeader, exit_cause};
 pub use parent_process::{parent_command_line, parent_current_dir};
 pub use pipes::{
     AsFd, BorrowedFd, NonblockingReader, OwnedFd, Socket, available_bytes, output_pipe,
-    set_read_timeout, socket_pair, wait_for_end_of_stdin, wait_for_input,
+    set_read_timeout, socket_pair, wait_for_input, wait_for_stdin,
 };
 
 use super::types::TerminalSize;
@@ -28,6 +28,7 @@ use windows_sys::Win32::Media::timeBeginPeriod;
 use windows_sys::Win32::System::Console::{
     CONSOLE_SCREEN_BUFFER_INFO, CTRL_C_EVENT, GetConsoleScreenBufferInfo, SetConsoleCtrlHandler,
 };
+use windows_sys::Win32::System::ProcessStatus::{K32GetProcessMemoryInfo, PROCESS_MEMORY_COUNTERS};
 use windows_sys::Win32::System::SystemInformation::{GlobalMemoryStatusEx, MEMORYSTATUSEX};
 use windows_sys::Win32::System::Threading::{GetCurrentProcess, GetProcessTimes};
 use windows_sys::core::BOOL;
@@ -96,6 +97,16 @@ pub fn process_cpu_time() -> Duration {
     to_duration(kernel) + to_duration(user)
 }
 
+/// Returns the largest number of bytes that this process has had in physical memory.
+pub fn peak_memory() -> Option<u64> {
+    let mut counters = PROCESS_MEMORY_COUNTERS::default();
+    let size = size_of::<PROCESS_MEMORY_COUNTERS>() as u32;
+    // SAFETY: the pointer is valid for writing `size` bytes. A process may always query itself.
+    let status = unsafe { K32GetProcessMemoryInfo(GetCurrentProcess(), &mut counters, size) };
+    check_status(status).ok()?;
+    Some(counters.PeakWorkingSetSize as u64)
+}
+
 /// Returns how many bytes of memory the machine can spare.
 pub fn available_memory() -> Option<u64> {
     let mut memory = MEMORYSTATUSEX {
@@ -145,3 +156,11 @@ pub fn catch_first_interrupt() {
 pub fn was_interrupted() -> bool {
     WAS_INTERRUPTED.load(Ordering::Relaxed)
 }
+
+/// Returns false, because Ctrl-C is never deferred on Windows.
+pub fn defer_interrupt() -> bool {
+    false
+}
+
+/// Does nothing. See [`defer_interrupt`].
+pub fn resume_interrupts() {}

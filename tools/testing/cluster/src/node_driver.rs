@@ -100,6 +100,7 @@ pub(crate) type ErasedHandle = Arc<dyn Any + Send + Sync>;
 pub(crate) struct ServerInstance {
     pub(crate) number: usize,
     pub(crate) handle: ErasedHandle,
+    pub(crate) threads: harness::ServerThreads,
 }
 
 /// A callback that runs before or after a server persists its state.

@@ -18,6 +18,7 @@ impl AnyCluster {
     pub(crate) fn kill_servers(&self, servers: Vec<ServerInstance>) {
         let mut time_left = SHUTDOWN_WAIT;
         for server in servers {
+            server.threads.mark_killed();
             self.killed.lock().push(server.clone());
             let driver = self.driver.clone();
             run_on_own_thread(server, "kill", &mut time_left, move |handle| {
@@ -55,7 +56,7 @@ fn run_on_own_thread(
     let (start_sender, started) = bounded::<()>(0);
     let (finish_sender, finished) = bounded::<()>(0);
     let name = format!("server {}: {purpose}", server.number);
-    harness::run_as_solution(|| {
+    server.threads.enter(|| {
         labrpc::go(name, move || {
             drop(start_sender);
             harness::run_as_part_of_test(|| f(server.handle));

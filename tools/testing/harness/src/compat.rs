@@ -163,31 +163,3 @@ impl StallGuard {
         StallGuard::for_server(server, max_duration)
     }
 }
-
-#[doc(hidden)]
-pub use server_threads::ServerThreads;
-
-mod server_threads {
-    /// The threads of one server, which the harness no longer tells from those of another.
-    #[derive(Clone, Copy)]
-    #[non_exhaustive]
-    pub struct ServerThreads;
-}
-
-impl ServerThreads {
-    #[doc(hidden)]
-    #[deprecated(note = "use `run_as_solution`")]
-    pub fn register() -> ServerThreads {
-        ServerThreads
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "use `run_as_solution`")]
-    pub fn enter<T>(self, f: impl FnOnce() -> T) -> T {
-        child::run_as_solution(f)
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "a killed server's threads keep running, so this has no effect")]
-    pub fn mark_killed(self) {}
-}

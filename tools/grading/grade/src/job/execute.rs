@@ -257,6 +257,7 @@ impl GradingJob {
                     return Ok(RunResult::Inconclusive(Inconclusive::SimulatorLimit {
                         cause,
                         line: None,
+                        is_caused_by_crashed_servers: finished.test.has_suspended_threads,
                     }));
                 }
                 Err(failure) => {
@@ -284,9 +285,12 @@ impl GradingJob {
         let limit =
             ReachedLimit::find(failure, output, &self.options).filter(|_| machine_cause.is_none());
         let mut reason = explain_failure(&self.options, test, failure, finished, limit);
-        // The simulator also gives up if its threads' stacks exceed --memory, which does count.
+        // The simulator also gives up if its threads' stacks exceed --memory. That does count,
+        // unless crashed servers have piled up threads.
         let is_out_of_memory = matches!(limit, Some(ReachedLimit::Memory { .. }));
-        let is_simulator_limit = finished.test.is_simulator_limit && !is_out_of_memory;
+        let is_caused_by_crashed_servers = finished.test.has_suspended_threads;
+        let is_simulator_limit =
+            is_caused_by_crashed_servers || (finished.test.is_simulator_limit && !is_out_of_memory);
         let verdict = if is_simulator_limit {
             "the simulator gave up"
         } else {
@@ -305,8 +309,13 @@ impl GradingJob {
             let cause = reason.text.lines().next().unwrap_or_default().to_string();
             let line = find_solution_line(&failure.to_string())
                 .filter(|_| may_show_messages(&self.options, test))
+                .filter(|_| !is_caused_by_crashed_servers)
                 .map(summarize_line);
-            return RunResult::Inconclusive(Inconclusive::SimulatorLimit { cause, line });
+            return RunResult::Inconclusive(Inconclusive::SimulatorLimit {
+                cause,
+                line,
+                is_caused_by_crashed_servers,
+            });
         }
         // Students cannot replay a test that they do not have.
         if !is_hidden_test(test) {

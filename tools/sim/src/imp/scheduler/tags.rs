@@ -39,3 +39,36 @@ pub fn find_timed_waiters(is_selected: impl Fn(usize, Duration) -> bool) -> Vec<
         ids
     })
 }
+
+/// Declares that the threads with this tag should exit. They keep running, but
+/// [`retired_threads`] and [`retired_step_count`] account for them. `tag` must be a small number.
+pub fn retire_tag(tag: usize) {
+    if is_simulated() {
+        with_simulation(|sim| {
+            let length = sim.retired_tags.len().max(tag + 1);
+            sim.retired_tags.resize(length, false);
+            sim.retired_tags[tag] = true;
+        });
+    }
+}
+
+/// Returns the IDs of the live threads with a retired tag, in ascending order.
+pub fn retired_threads() -> Vec<usize> {
+    if !is_simulated() {
+        return Vec::new();
+    }
+    with_simulation(|sim| {
+        sim.live_program_threads()
+            .filter(|entry| sim.is_retired(entry.thread))
+            .map(|entry| entry.thread.id)
+            .collect()
+    })
+}
+
+/// Returns how often a thread with a retired tag has been scheduled.
+pub fn retired_step_count() -> u64 {
+    if !is_simulated() {
+        return 0;
+    }
+    with_simulation(|sim| sim.retired_steps)
+}

@@ -3,7 +3,8 @@
 //! No handle here is inheritable, so a child that another thread starts cannot keep a pipe open. A
 //! child gets its ends only as standard streams, which std passes on while it holds a lock.
 
-pub use std::os::windows::io::{BorrowedHandle as BorrowedFd, OwnedHandle as OwnedFd};
+pub use crate::os::types::StdinEvent;
+use std::os::windows::io::{BorrowedHandle as BorrowedFd, OwnedHandle as OwnedFd};
 
 use super::status::{check_status, own_handle};
 use std::fs::File;
@@ -22,9 +23,6 @@ const PIPE_BUFFER_BYTES: u32 = 1 << 18;
 
 /// How often to look for input. Windows cannot wait for a pipe without reading from it.
 const INPUT_POLL_INTERVAL: Duration = Duration::from_millis(10);
-
-/// How often to check whether standard input has ended.
-const STDIN_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// [`AsHandle`] under its Unix name.
 pub trait AsFd: AsHandle {
@@ -129,10 +127,11 @@ pub fn wait_for_input(sources: &[BorrowedFd<'_>], timeout: Duration) {
     }
 }
 
-/// Blocks until the other end of standard input, which must be a [`Socket`], is closed.
-pub fn wait_for_end_of_stdin() {
+/// Waits for `timeout`, and reports whether the other end of standard input, which must be a
+/// [`Socket`], is closed. Input is not reported.
+pub fn wait_for_stdin(timeout: Duration) -> Option<StdinEvent> {
     // A pending read would block every write to the same end of the pipe.
-    while available_bytes(std::io::stdin().as_fd()).is_some() {
-        std::thread::sleep(STDIN_POLL_INTERVAL);
-    }
+    std::thread::sleep(timeout);
+    let is_closed = available_bytes(std::io::stdin().as_fd()).is_none();
+    is_closed.then_some(StdinEvent::Closed)
 }

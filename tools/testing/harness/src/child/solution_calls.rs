@@ -3,15 +3,20 @@
 use super::current_thread;
 use std::time::Duration;
 
-/// The simulator's tag for a thread that is running a solution's code.
-const SOLUTION_TAG: usize = 1;
+/// The simulator's tag for a thread that is running a solution's code. Each server's own threads
+/// have a higher tag.
+pub(super) const SOLUTION_TAG: usize = 1;
 
 /// Runs `f`, which calls a solution. In a simulation, reading the clock then takes no time, so a
 /// student can add such reads without changing the run. The same holds for the threads that `f`
 /// starts, and for the handlers of any [`labrpc::Server`] that it creates.
 pub fn run_as_solution<T>(f: impl FnOnce() -> T) -> T {
+    run_with_tag(sim::thread_tag().max(SOLUTION_TAG), f)
+}
+
+pub(super) fn run_with_tag<T>(tag: usize, f: impl FnOnce() -> T) -> T {
     let outer = sim::thread_tag();
-    sim::set_thread_tag(SOLUTION_TAG);
+    sim::set_thread_tag(tag);
     let result = f();
     sim::set_thread_tag(outer);
     result

@@ -34,6 +34,9 @@ pub(super) struct ChildResults {
     /// later provisional results are ignored.
     pub(super) provisional_result: Option<ReportedResult>,
     pub(super) is_simulator_limit: bool,
+    pub(super) has_suspended_threads: bool,
+    /// The limit that the work after the verdict exceeded, such as "5 s of CPU time".
+    pub(super) exceeded_budget: Option<String>,
     pub(super) warnings: Vec<String>,
     /// The warning about the first thread that panicked after the test passed.
     pub(super) late_panic: Option<String>,
@@ -57,6 +60,10 @@ impl ChildResults {
 
     pub(super) fn has_final_result(&self) -> bool {
         self.final_result.is_some()
+    }
+
+    pub(super) fn is_over_budget(&self) -> bool {
+        self.exceeded_budget.is_some()
     }
 
     pub(super) fn has_provisional_failure(&self) -> bool {
@@ -93,6 +100,12 @@ impl ChildResults {
                 self.store_result(result, is_final);
             }
             ChildMessage::SimulatorLimit => self.is_simulator_limit = true,
+            ChildMessage::SuspendedThreads => self.has_suspended_threads = true,
+            ChildMessage::OverBudget { limit } => {
+                if self.provisional_result.is_some() {
+                    self.exceeded_budget = Some(limit);
+                }
+            }
             ChildMessage::Warning { text } => self.store_warning(text),
             ChildMessage::UncheckedRule { text } => {
                 self.unchecked_rule = Some(text.clone());

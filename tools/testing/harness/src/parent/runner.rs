@@ -330,10 +330,15 @@ pub(super) fn run_child(
             }
         }
         result
-    } else if has_exited {
-        return TestFailure::Ended { status }.into();
     } else {
-        return TestFailure::Hung(limit).into();
+        let mut run = ChildRun::from(if has_exited {
+            TestFailure::Ended { status }
+        } else {
+            TestFailure::Hung(limit)
+        });
+        run.test.has_suspended_threads = results.has_suspended_threads;
+        run.test.is_simulator_limit = results.has_suspended_threads;
+        return run;
     };
     ChildRun {
         leak_warning: results.leak_warning.take(),
@@ -356,7 +361,8 @@ fn wait_for_result(
         if child.supervise_until(next_poll, ChildResults::has_final_result, on_output) {
             return true;
         }
-        if child.results.has_final_result() || next_poll == deadline || is_canceled() {
+        let is_done = child.results.has_final_result() || child.results.is_over_budget();
+        if is_done || next_poll == deadline || is_canceled() {
             return false;
         }
     }
@@ -399,6 +405,7 @@ fn build_finished_test(
     request: &RunRequest,
 ) -> FinishedTest {
     let is_simulator_limit = results.is_simulator_limit;
+    let has_suspended_threads = results.has_suspended_threads;
     match result {
         ReportedResult::Passed(line) => {
             let mut warnings = results.warnings;
@@ -412,6 +419,7 @@ fn build_finished_test(
                     figures: results.metrics,
                 }),
                 is_simulator_limit,
+                has_suspended_threads,
                 failure: None,
                 failure_offset: 0,
                 has_leak_warning: false,
@@ -432,7 +440,8 @@ fn build_finished_test(
                     acts: results.actions,
                     lacks_threads: out_of_threads,
                 }),
-                is_simulator_limit,
+                is_simulator_limit: is_simulator_limit || has_suspended_threads,
+                has_suspended_threads,
                 failure: Some(failure),
                 failure_offset: result_offset,
                 has_leak_warning: false,
