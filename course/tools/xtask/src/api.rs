@@ -14,12 +14,13 @@ mod facts;
 mod tests;
 
 use crate::context::Context;
+use crate::release;
 use crate::workspace::workspace_packages;
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use docs::Docs;
+use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::{fs, process};
 use xshell::cmd;
 
 /// The JSON output is unstable. A wrapper enables it for rustdoc alone, because cargo would rebuild
@@ -44,17 +45,7 @@ pub fn compare_with_release(context: &Context<'_>, release: &str) -> Result<Comp
     fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755))?;
     shell.set_var("RUSTDOC", &wrapper);
 
-    let checkout = folder.join(release);
-    if !checkout.exists() {
-        let archive = context.scratch.join("release.tar");
-        context
-            .run(cmd!(shell, "git archive --output {archive} {release}"))
-            .context("this clone lacks the release. Run git fetch --unshallow")?;
-        // An interrupted run must not leave an incomplete checkout behind.
-        let staging = shell.create_dir(folder.join(format!("staging-{}", process::id())))?;
-        context.run(cmd!(shell, "tar -xf {archive} -C {staging}"))?;
-        fs::rename(staging, &checkout)?;
-    }
+    let checkout = release::check_out(context, release)?;
     let released = document_libraries(context, &checkout)?;
     let current = document_libraries(context, context.root)?;
     Ok(compare(&released, &current))

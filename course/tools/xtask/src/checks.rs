@@ -16,6 +16,7 @@ mod right;
 mod script;
 mod starter;
 mod store;
+mod verdicts;
 pub mod wire_formats;
 
 pub use script::run_script;
@@ -149,6 +150,11 @@ pub const FUNCTION_CHECKS: &[FunctionCheck] = &[
         "promises/targets",
         promises::check_make_targets,
         "Every released make target exists and uses its variables.",
+    ),
+    check(
+        "promises/verdicts",
+        verdicts::check,
+        "No correct solution loses a point against the newest release, and no mutant gains one.",
     ),
     check(
         "starter/model",

@@ -16,6 +16,7 @@ mod lab_tools;
 mod output;
 mod process;
 mod progress;
+mod release;
 mod runner;
 mod settings;
 mod stopwatch;

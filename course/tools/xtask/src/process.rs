@@ -37,6 +37,10 @@ impl Process {
         Ok(Process { child, log_path })
     }
 
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Returns what the command has printed so far.
     pub fn output(&mut self) -> Result<Output> {
         let status = self.child.try_wait()?;

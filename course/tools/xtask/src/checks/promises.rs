@@ -3,6 +3,7 @@
 use crate::api;
 use crate::context::Context;
 use crate::output::compile_regex;
+use crate::release;
 use crate::workspace::{copy_tracked_files, tracked_files};
 use anyhow::{Context as _, Result, bail, ensure};
 use std::path::PathBuf;
@@ -12,9 +13,7 @@ use xshell::{Shell, cmd};
 const GIT_DEPENDENCY_NAME: &str = "lab-of-promises";
 
 pub fn check_api(context: &Context<'_>) -> Result<()> {
-    let release_file = context.root.join("course/promises/newest-release");
-    let release = context.shell.read_file(release_file)?;
-    let release = release.trim();
+    let release = &release::read_newest(context)?;
     let mut comparison = api::compare_with_release(context, release)?;
     let list_file = context.root.join("course/promises/compatible-changes");
     let list = context.shell.read_file(list_file)?;

@@ -28,6 +28,11 @@ pub struct Design {
     pub wire_format: &'static str,
     /// Whether each RPC has a thread that waits for the reply and handles it.
     pub has_thread_per_rpc: bool,
+    /// Whether that thread repeats a failed call until the term changes. Thousands of threads then
+    /// pile up, so no seed sets this.
+    pub retries_calls: bool,
+    /// Whether all of Raft's threads come from `std::thread`, even if none is joined.
+    pub uses_std_threads: bool,
     /// Whether the closure of `go_to` takes the lock and handles the reply itself.
     pub handles_replies_in_closure: bool,
     /// Whether the main loop and the applier sleep between ticks instead of being woken.
@@ -193,6 +198,8 @@ impl Design {
     pub const MODEL: Design = Design {
         wire_format: "figure-2",
         has_thread_per_rpc: false,
+        retries_calls: false,
+        uses_std_threads: false,
         handles_replies_in_closure: false,
         polls: false,
         waits_on_condvar: false,

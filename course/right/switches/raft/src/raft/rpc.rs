@@ -169,10 +169,24 @@ impl Raft {
             return args.go_to(&self.peers[peer], &self.finished_calls, wrap);
         }
         self.spawn(&format!("call to {peer}"), move || {
-            let (done, finished) = unbounded();
-            args.go_to(&rf.peers[peer], &done, wrap);
-            finished.recv().expect("this thread holds a sender")(&rf);
+            if DESIGN.retries_calls {
+                wrap(rf.call_until_term_ends(peer, &args))(&rf);
+            } else {
+                let (done, finished) = unbounded();
+                args.go_to(&rf.peers[peer], &done, wrap);
+                finished.recv().expect("this thread holds a sender")(&rf);
+            }
             rf.wake_main_loop();
         });
+    }
+
+    fn call_until_term_ends<A: Request>(&self, peer: usize, args: &A) -> Option<A::Reply> {
+        let term = self.state.lock().current_term;
+        loop {
+            let reply = args.call(&self.peers[peer]);
+            if reply.is_some() || self.is_killed() || self.state.lock().current_term != term {
+                return reply;
+            }
+        }
     }
 }

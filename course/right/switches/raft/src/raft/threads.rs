@@ -11,6 +11,8 @@ impl Raft {
             let mut threads = self.threads.lock();
             threads.retain(|thread| !thread.is_finished());
             threads.push(std::thread::spawn(body));
+        } else if DESIGN.uses_std_threads {
+            std::thread::spawn(body);
         } else {
             labrpc::go(format!("server {}: {purpose}", self.me), body);
         }
