@@ -1,9 +1,11 @@
 //! Gets the backtrace of another kernel thread by interrupting it with SIGUSR2.
+//!
+//! Unix systems without the simulator use this file too, with their own `thread_signals`.
 
-use super::real_libc;
 use super::symbolize::symbolize;
+use super::thread_signals;
 use crate::options::Frame;
-use std::ffi::c_int;
+use std::ffi::{c_int, c_void};
 use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -42,7 +44,7 @@ impl AddressBuffer {
     /// lock.
     pub(crate) fn capture(&self) {
         let mut count = 0;
-        // SAFETY: on Linux, this only calls the system's unwinder, which is thread-safe.
+        // SAFETY: on Unix, this only calls the system's unwinder, which is thread-safe.
         unsafe {
             backtrace::trace_unsynchronized(|frame| {
                 self.0[count].store(frame.ip() as usize, Ordering::Relaxed);
@@ -57,11 +59,7 @@ impl AddressBuffer {
 
     /// Moves the address at which a signal arrived one byte ahead. The symbolizer expects return
     /// addresses and looks one byte back, which would leave a loop at its first instruction.
-    fn adjust_interrupted_frame(&self, registers: &libc::mcontext_t) {
-        #[cfg(target_arch = "x86_64")]
-        let interrupted = registers.gregs[libc::REG_RIP as usize] as usize;
-        #[cfg(target_arch = "aarch64")]
-        let interrupted = registers.pc as usize;
+    fn adjust_interrupted_frame(&self, interrupted: usize) {
         for address in &self.0 {
             if address.load(Ordering::Relaxed) == interrupted {
                 address.store(interrupted + 1, Ordering::Relaxed);
@@ -88,15 +86,14 @@ fn advance_request(from: i32, to: i32) -> bool {
 extern "C" fn handle_backtrace_signal(
     _signal: c_int,
     _info: *mut libc::siginfo_t,
-    context: *const libc::ucontext_t,
+    context: *const c_void,
 ) {
-    // SAFETY: the system call takes no arguments. The sender of the signal has already looked up
-    // the function.
-    let own_id = unsafe { real_libc::syscall()(libc::SYS_gettid) } as libc::pid_t;
-    if advance_request(own_id, CAPTURING) {
+    if advance_request(thread_signals::own_thread_id(), CAPTURING) {
         RESPONSE_BACKTRACE.capture();
         // SAFETY: the kernel passes a valid context to a handler that has `SA_SIGINFO`.
-        RESPONSE_BACKTRACE.adjust_interrupted_frame(unsafe { &(*context).uc_mcontext });
+        if let Some(address) = unsafe { thread_signals::interrupted_address(context) } {
+            RESPONSE_BACKTRACE.adjust_interrupted_frame(address);
+        }
         REQUEST_STATE.store(CAPTURED, Ordering::Release);
     }
 }
@@ -144,26 +141,26 @@ fn request_backtrace(kernel_id: libc::pid_t, sigaction_flags: c_int) -> Option<V
     if !advance_request(NO_REQUEST, kernel_id) && !advance_request(CAPTURED, kernel_id) {
         return None;
     }
-    // SAFETY: an all-zero `sigaction` is valid, and the handler has the right signature. The signal
-    // goes to a thread in this process, or is not sent if that thread has exited.
-    let was_sent = unsafe {
+    // SAFETY: an all-zero `sigaction` is valid, and the handler has the right signature.
+    unsafe {
         let mut action: libc::sigaction = std::mem::zeroed();
         action.sa_sigaction = handle_backtrace_signal as *const () as usize;
         action.sa_flags = sigaction_flags | libc::SA_RESTART | libc::SA_SIGINFO;
         libc::sigaction(libc::SIGUSR2, &action, std::ptr::null_mut());
-        real_libc::syscall()(libc::SYS_tgkill, libc::getpid(), kernel_id, libc::SIGUSR2) == 0
-    };
-    if !was_sent {
-        advance_request(kernel_id, NO_REQUEST);
-        return Some(Vec::new());
     }
+    let mut is_alive = thread_signals::send_signal(kernel_id, libc::SIGUSR2);
     let deadline = Instant::now() + SIGNAL_RESPONSE_TIMEOUT;
     while REQUEST_STATE.load(Ordering::Acquire) != CAPTURED {
+        if !is_alive && advance_request(kernel_id, NO_REQUEST) {
+            return Some(Vec::new());
+        }
         if Instant::now() >= deadline {
             advance_request(kernel_id, NO_REQUEST);
             return None;
         }
         std::thread::sleep(Duration::from_millis(1));
+        // A thread may exit before it handles the signal. Signal 0 only checks that it exists.
+        is_alive = thread_signals::send_signal(kernel_id, 0);
     }
     Some(RESPONSE_BACKTRACE.frames())
 }
@@ -173,6 +170,11 @@ mod tests {
     use super::*;
     use std::sync::mpsc;
     use std::thread;
+
+    fn own_id() -> usize {
+        thread_signals::register_thread();
+        thread_signals::own_thread_id() as usize
+    }
 
     /// Blocks or unblocks the backtrace signal for the calling thread.
     fn change_signal_mask(how: c_int) {
@@ -201,8 +203,7 @@ mod tests {
         let (unblock_sender, unblock) = mpsc::channel();
         let block_and_send_id = move || {
             change_signal_mask(libc::SIG_BLOCK);
-            // SAFETY: the call takes no arguments.
-            id_sender.send(unsafe { libc::gettid() } as usize).unwrap();
+            id_sender.send(own_id()).unwrap();
         };
         let start_late_thread = block_and_send_id.clone();
         thread::spawn(move || {
@@ -220,8 +221,6 @@ mod tests {
 
         assert!(kernel_thread_backtraces(&[late_id])[0].is_empty());
         assert!(kernel_thread_backtraces(&[silent_id])[0].is_empty());
-        // SAFETY: the call takes no arguments.
-        let own_id = unsafe { libc::gettid() } as usize;
-        assert!(!kernel_thread_backtraces(&[own_id])[0].is_empty());
+        assert!(!kernel_thread_backtraces(&[own_id()])[0].is_empty());
     }
 }

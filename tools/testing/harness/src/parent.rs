@@ -7,6 +7,7 @@ mod child_process;
 mod child_results;
 mod filter;
 mod first_task;
+mod interrupt;
 mod job_limit;
 mod launcher;
 mod leak_warning;

@@ -63,6 +63,7 @@ fn stuck_call_gets_a_warning_before_the_time_limit() {
     let mut lines = BufReader::new(reader).lines().map(Result::unwrap);
     let warning = lines.find(|line| line.starts_with("warning: "));
     let details = lines.next();
+    let thread = harness::CAN_SIMULATE.then(|| lines.nth(1).unwrap());
     child.kill().unwrap();
     child.wait().unwrap();
 
@@ -73,6 +74,66 @@ fn stuck_call_gets_a_warning_before_the_time_limit() {
     let details = details.unwrap();
     let expected = "still in its handler: Sample.Touch to server 0, sent at";
     assert!(details.contains(expected), "{details}");
+    if let Some(thread) = thread {
+        let expected = "server 0: Sample.Touch handler; waits for a lock at";
+        assert!(thread.contains(expected), "{thread}");
+    }
+}
+
+#[test]
+#[cfg_attr(
+    any(as_macos, not(target_env = "gnu"), windows),
+    ignore = "needs simulation"
+)]
+fn ctrl_c_during_the_analysis_prints_the_failure_and_its_seed() {
+    let sample = sample_command(&[]);
+    // A shell's background jobs ignore Ctrl-C. With RUST_LOG, the test's output is not held back.
+    let mut child = support::isolated_command("env")
+        .args([
+            "--default-signal=INT",
+            "RUST_LOG=error",
+            "LAB_SIM=1",
+            "LAB_SEED=7",
+            "SAMPLE_LIMIT=1",
+        ])
+        .arg(sample.get_program())
+        .args(["--exact", "has_an_endless_analysis"])
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut lines = BufReader::new(child.stderr.take().unwrap())
+        .lines()
+        .map(Result::unwrap);
+    assert!(lines.any(|line| line == "the analysis has begun"));
+    let status_path = format!("/proc/{}/status", child.id());
+    let catches_ctrl_c = || {
+        let status = std::fs::read_to_string(&status_path).unwrap();
+        let mask = status
+            .lines()
+            .find_map(|line| line.strip_prefix("SigCgt:\t"));
+        u64::from_str_radix(mask.unwrap(), 16).unwrap() & 0b10 != 0
+    };
+    while !catches_ctrl_c() {
+        assert!(child.try_wait().unwrap().is_none());
+        std::thread::sleep(std::time::Duration::from_millis(10));
+    }
+    let kill = format!("kill -INT {}", child.id());
+    std::process::Command::new("sh")
+        .args(["-c", &kill])
+        .status()
+        .unwrap();
+
+    let output = Vec::from_iter(lines).join("\n");
+    for expected in [
+        "test took longer than 1 seconds",
+        "Sample.Get handler; sleeps at",
+        "the analysis was interrupted",
+        "LAB_SEED=7",
+    ] {
+        assert!(output.contains(expected), "{output}");
+    }
+    assert_eq!(child.wait().unwrap().code(), None);
 }
 
 #[test]

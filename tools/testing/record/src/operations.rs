@@ -189,6 +189,12 @@ impl Operations {
         entry.ret.as_ref().map(|(_, at)| *at)
     }
 
+    /// Returns the invocation of an operation, if it is pending.
+    pub fn pending_call(&self, id: u64) -> Option<&Invocation> {
+        let pending = self.pending.iter().find(|pending| pending.id == id)?;
+        Some(&pending.call)
+    }
+
     /// Returns the ID of the operation that has been pending the longest.
     pub fn oldest_pending(&self) -> Option<u64> {
         self.pending.first().map(|pending| pending.id)

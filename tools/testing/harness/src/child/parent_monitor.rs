@@ -1,7 +1,7 @@
 //! The thread that watches the connection to the parent and the budget. It is never simulated.
 
 use super::budget::BudgetMeter;
-use super::ipc;
+use super::{ipc, stuck_warning};
 use crate::protocol::ChildMessage;
 use sim::os::StdinEvent;
 use std::time::Duration;
@@ -28,6 +28,7 @@ fn watch() -> ! {
     loop {
         match sim::os::wait_for_stdin(BUDGET_POLL_INTERVAL) {
             Some(StdinEvent::Closed) => std::process::exit(1),
+            Some(StdinEvent::Input) => stuck_warning::send_threads(),
             _ => {
                 if let Some(limit) = meter.poll() {
                     ipc::send_to_parent(ChildMessage::OverBudget { limit });

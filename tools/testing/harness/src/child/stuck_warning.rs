@@ -1,7 +1,9 @@
 //! Warns about a call into the solution that is stuck, so that a student in real time need not wait
 //! for the time limit. This cannot fail the test, because the other servers may be enough to pass.
 
-use super::{hang, lock_ignoring_poison, output};
+use super::hang::{self, LiveThreads};
+use super::{ipc, lock_ignoring_poison, output, thread_list};
+use crate::protocol::ChildMessage;
 use crate::terminal::wrap_message;
 use report::Explanation;
 use std::sync::Mutex;
@@ -37,7 +39,7 @@ impl StuckCallMonitor {
         {
             // If no thread can be started, the next poll tries again.
             let thread = std::thread::Builder::new()
-                .name("stuck-warning".to_string())
+                .name("harness-warning".to_string())
                 .spawn(move || print_warning(&call));
             self.has_warned = thread.is_ok();
             *lock_ignoring_poison(&WARNING_THREAD) = thread.ok();
@@ -67,15 +69,29 @@ pub(super) fn wait_until_printed() {
 
 fn print_warning(call: &str) {
     let mut text = format!(
-        "\nwarning: {call} has been stuck for {} s. The test goes on.\n{}",
+        "\nwarning: {call} has been stuck for {} s. The test goes on.\n{}{}",
         STUCK_WARNING_DELAY.as_secs(),
-        hang::format_pending_rpcs()
+        hang::format_pending_rpcs(),
+        hang::format_recent_requests(STUCK_WARNING_DELAY)
     );
-    if let Some(diagnosis) = hang::diagnose_stuck_threads() {
-        let Explanation { summary, body, .. } = Explanation::from(&diagnosis);
-        text += &format!("  note: {summary}\n{body}\n");
+    if thread_list::may_take_backtraces() {
+        text += &hang::format_threads(&LiveThreads::capture());
+    } else if cfg!(unix) {
+        ipc::send_to_parent(ChildMessage::ThreadsOnRequest);
+        text += "  help: press Ctrl-C to stop the test and see the line that each thread is at\n";
     }
     output::write_stderr(&wrap_message(&text));
+    if let Some(diagnosis) = hang::diagnose_stuck_threads() {
+        let Explanation { summary, body, .. } = Explanation::from(&diagnosis);
+        output::write_stderr(&wrap_message(&format!("  note: {summary}\n{body}\n")));
+    }
+}
+
+/// Sends the list of threads to the parent, which is about to end the test after Ctrl-C.
+pub(super) fn send_threads() {
+    thread_list::allow_backtraces();
+    let text = hang::format_threads(&LiveThreads::capture());
+    ipc::send_to_parent(ChildMessage::Threads { text });
 }
 
 /// Names a call that has been pending since `cutoff`, if there is one.
@@ -91,10 +107,11 @@ fn find_stuck_call(cutoff: Duration) -> Option<String> {
         return Some(format!("a call of `{function}`"));
     }
     record::with_operations(|operations| {
-        // One clerk may be cut off for a long time, so it is stuck only if all others are too.
+        // One clerk may be cut off for a long time, so it is stuck only if the others have been
+        // idle for half of that time too.
         let is_idle = operations
             .recently_ended()
-            .all(|operation| operation.ends_before(cutoff));
+            .all(|operation| operation.ends_before(cutoff + STUCK_WARNING_DELAY / 2));
         let call = operations
             .pending()
             .find(|call| call.what.key().is_some() && call.at <= cutoff)?;

@@ -1,9 +1,22 @@
 //! Lists the threads of this process, using the simulator or `/proc`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// labrpc names each thread in its pool with this prefix and a worker number.
 pub(super) const POOL_THREAD_PREFIX: &str = "labrpc-";
+
+/// Whether other threads may be interrupted for their backtraces. That code has never run on a real
+/// Mac, so there it runs only once a crash can no longer change the test's result.
+static MAY_TAKE_BACKTRACES: AtomicBool = AtomicBool::new(sim::SUPPORTED);
+
+pub(super) fn allow_backtraces() {
+    MAY_TAKE_BACKTRACES.store(true, Ordering::Relaxed);
+}
+
+pub(super) fn may_take_backtraces() -> bool {
+    MAY_TAKE_BACKTRACES.load(Ordering::Relaxed)
+}
 
 /// The ID and name of a live thread.
 pub(super) struct ThreadInfo {
@@ -16,6 +29,18 @@ pub(super) struct ThreadInfo {
 pub(super) fn list_threads() -> Vec<ThreadInfo> {
     // The kernel's list does not reflect which simulated threads are alive in virtual time.
     list_simulated_threads().unwrap_or_else(list_kernel_threads)
+}
+
+/// Lists the threads whose backtraces can be taken now, oldest first.
+pub(super) fn list_inspectable_threads() -> Vec<ThreadInfo> {
+    if sim::SUPPORTED {
+        return list_threads();
+    }
+    if !may_take_backtraces() {
+        return Vec::new();
+    }
+    let threads = sim::registered_threads().into_iter();
+    threads.map(|(id, name)| ThreadInfo { id, name }).collect()
 }
 
 /// Lists the live simulated threads, oldest first, or returns `None` outside a simulation.

@@ -92,7 +92,7 @@ impl fmt::Display for WaitReason {
             WaitReason::Parked => "is parked",
             WaitReason::Running => "runs",
             WaitReason::Sleep => "sleeps",
-            WaitReason::Unknown => "waits",
+            WaitReason::Unknown => "is in a library call",
             WaitReason::Condvar => "waits on a condition variable",
             WaitReason::Lock => "waits for a lock",
             WaitReason::ChannelReceive => "waits to receive from a channel",

@@ -31,12 +31,14 @@ pub(super) struct ChildResults {
     /// The first final result. Later ones are ignored.
     pub(super) final_result: Option<ReportedResult>,
     /// The result to use if the child dies before sending a final one. Once this is a failure,
-    /// later provisional results are ignored.
+    /// only a later failure, which has more details, replaces it.
     pub(super) provisional_result: Option<ReportedResult>,
     pub(super) is_simulator_limit: bool,
     pub(super) has_suspended_threads: bool,
     /// The limit that the work after the verdict exceeded, such as "5 s of CPU time".
     pub(super) exceeded_budget: Option<String>,
+    pub(super) has_threads_on_request: bool,
+    pub(super) threads: Option<String>,
     pub(super) warnings: Vec<String>,
     /// The warning about the first thread that panicked after the test passed.
     pub(super) late_panic: Option<String>,
@@ -64,6 +66,14 @@ impl ChildResults {
 
     pub(super) fn is_over_budget(&self) -> bool {
         self.exceeded_budget.is_some()
+    }
+
+    pub(super) fn has_failed(&self) -> bool {
+        let result = self
+            .final_result
+            .as_ref()
+            .or(self.provisional_result.as_ref());
+        matches!(result, Some(ReportedResult::Failed { .. }))
     }
 
     pub(super) fn has_provisional_failure(&self) -> bool {
@@ -106,6 +116,8 @@ impl ChildResults {
                     self.exceeded_budget = Some(limit);
                 }
             }
+            ChildMessage::ThreadsOnRequest => self.has_threads_on_request = true,
+            ChildMessage::Threads { text } => self.threads = Some(text),
             ChildMessage::Warning { text } => self.store_warning(text),
             ChildMessage::UncheckedRule { text } => {
                 self.unchecked_rule = Some(text.clone());
@@ -135,7 +147,8 @@ impl ChildResults {
     fn store_result(&mut self, result: ReportedResult, is_final: bool) {
         if is_final {
             self.final_result.get_or_insert(result);
-        } else if !self.has_provisional_failure() {
+        } else if !self.has_provisional_failure() || matches!(result, ReportedResult::Failed { .. })
+        {
             self.provisional_result = Some(result);
         }
     }

@@ -7,6 +7,7 @@
 
 use super::child_process::ChildProcess;
 use super::child_results::{ChildResults, ReportedResult};
+use super::interrupt::{InterruptWatch, format_missing_analysis};
 use super::launcher::{Launcher, TrustLevel};
 use super::printed_output::PrintedOutput;
 use super::test_result::{FinishedTest, TestFailure, TestPass};
@@ -27,9 +28,8 @@ pub(super) const HANG_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 /// tools need this time, because they write their files at exit.
 const CHILD_EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long a child may take to explain its failure, and then again to write the failure report.
-/// Either needs about a second of CPU time, but the machine may be overloaded. Exceeding this limit
-/// loses the explanation, but does not change the result.
+/// How long a child may take to explain its failure and write the failure report. The child limits
+/// its own CPU time for that, so this matters only if it is blocked or the machine is overloaded.
 const REPORT_WRITE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How often to check whether a run has been canceled.
@@ -198,6 +198,7 @@ pub(super) fn rerun_with_recording(
     output: &mut Vec<u8>,
 ) -> Option<FinishedTest> {
     request.is_recorded = true;
+    request.first_run_output = Some(String::from_utf8_lossy(output).into_owned());
     let mut recorded_output = Vec::new();
     let finished = run_once(launcher, trust, request, limit, &mut |bytes| {
         recorded_output.extend_from_slice(bytes);
@@ -279,14 +280,7 @@ pub(super) fn run_child(
     };
     let mut printed = PrintedOutput::new(request.wants_report(), request.is_side_by_side);
     let forward = &mut |line: &[u8]| printed.handle_line(line, on_output);
-    let mut has_exited = wait_for_result(&mut child, started + limit, is_canceled, forward);
-    if child.results.has_provisional_failure() && !request.is_untrusted {
-        let deadline = Instant::now() + REPORT_WRITE_TIMEOUT;
-        has_exited = wait_for_result(&mut child, deadline, is_canceled, forward);
-    }
-    if !has_exited && child.results.has_final_result() {
-        wait_for_exit(&mut child, request.is_untrusted, forward);
-    }
+    let has_exited = supervise(&mut child, &request, started + limit, is_canceled, forward);
     let status = child.kill_and_drain(forward);
 
     let mut results = child.results;
@@ -306,11 +300,20 @@ pub(super) fn run_child(
         let error = std::io::Error::other(format!("it ended before the test began ({status})"));
         return TestFailure::NotStarted(error).into();
     }
+    let analysis_fate = match &results.exceeded_budget {
+        Some(limit) => format!("exceeded {limit}"),
+        None => "did not finish".to_string(),
+    };
+    let lacks_report =
+        results.has_failed() && request.wants_report() && results.artifacts.is_none();
     let result = if let Some(result) = results.final_result.take() {
+        if lacks_report && !has_exited {
+            on_output(format!("{}\n", format_missing_analysis(true, &analysis_fate)).as_bytes());
+        }
         result
-    } else if let Some(result) = results.provisional_result.take() {
+    } else if let Some(mut result) = results.provisional_result.take() {
         // The child prints its result only with the final message, so print it on its behalf.
-        match &result {
+        match &mut result {
             ReportedResult::Passed(line) => {
                 if let Some(line) = line {
                     on_output(format!("{line}\n").as_bytes());
@@ -325,6 +328,8 @@ pub(super) fn run_child(
                 print_and_store_warning(&mut results, warning, on_output);
             }
             ReportedResult::Failed { failure, .. } => {
+                failure.appendix.clear();
+                failure.add_note(&format_missing_analysis(false, &analysis_fate));
                 let text = format!("{FAILED_LINE_PREFIX} -- {failure}\n");
                 on_output(wrap_message(&text).as_bytes());
             }
@@ -348,42 +353,51 @@ pub(super) fn run_child(
     }
 }
 
-/// Supervises a child until it has sent its final result, the deadline has passed or the run is
-/// canceled. Returns true if the child exits first.
-fn wait_for_result(
+/// Supervises a child until it exits, runs out of time or budget, or is canceled. Returns whether
+/// it has exited.
+fn supervise(
     child: &mut ChildProcess,
-    deadline: Instant,
+    request: &RunRequest,
+    mut deadline: Instant,
     is_canceled: &dyn Fn() -> bool,
     on_output: &mut dyn FnMut(&[u8]),
 ) -> bool {
+    let mut interrupt = InterruptWatch::new(request);
+    let mut is_explaining = false;
     loop {
+        interrupt.poll(child);
         let next_poll = deadline.min(Instant::now() + CANCEL_POLL_INTERVAL);
-        if child.supervise_until(next_poll, ChildResults::has_final_result, on_output) {
+        if child.supervise_until(next_poll, ChildResults::is_over_budget, on_output) {
             return true;
         }
-        let is_done = child.results.has_final_result() || child.results.is_over_budget();
-        if is_done || next_poll == deadline || is_canceled() {
+        let results = &child.results;
+        if results.has_final_result() && (request.is_untrusted || !results.has_failed()) {
+            return wait_for_exit(child, on_output);
+        }
+        if results.has_failed() && !request.is_untrusted && !is_explaining {
+            is_explaining = true;
+            deadline = Instant::now() + REPORT_WRITE_TIMEOUT;
+        }
+        // A failure report that is being written is worth finishing.
+        let is_abandoned = is_canceled() && !results.has_final_result();
+        if results.is_over_budget() || next_poll == deadline || is_abandoned {
             return false;
         }
     }
 }
 
-/// Gives a child that has sent its final result some time to exit by itself.
-fn wait_for_exit(child: &mut ChildProcess, is_untrusted: bool, on_output: &mut dyn FnMut(&[u8])) {
-    let has_passed = matches!(child.results.final_result, Some(ReportedResult::Passed(_)));
-    let timeout = if has_passed || is_untrusted {
-        CHILD_EXIT_TIMEOUT
-    } else {
-        REPORT_WRITE_TIMEOUT
-    };
-    let has_exited = child.supervise_until(Instant::now() + timeout, |_| false, on_output);
-    if has_passed && !has_exited {
-        let seconds = timeout.as_secs();
+/// Gives a child that has nothing left to do some time to exit, and returns whether it did.
+fn wait_for_exit(child: &mut ChildProcess, on_output: &mut dyn FnMut(&[u8])) -> bool {
+    let deadline = Instant::now() + CHILD_EXIT_TIMEOUT;
+    let has_exited = child.supervise_until(deadline, |_| false, on_output);
+    if !has_exited && !child.results.has_failed() {
+        let seconds = CHILD_EXIT_TIMEOUT.as_secs();
         let warning = format!(
             "the test passed, but its process did not exit within {seconds} s and was killed"
         );
         print_and_store_warning(&mut child.results, warning, on_output);
     }
+    has_exited
 }
 
 /// Appends a warning from the parent to both the test's output and its results.

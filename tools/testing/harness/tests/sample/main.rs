@@ -3,11 +3,13 @@
 //!
 //! Each sample runs in its own process, so its threads can share state through statics.
 
+mod endless_analysis;
 mod executed_code;
 mod many_runs;
 mod slow;
 
 use crossbeam_channel::{Sender, bounded};
+use endless_analysis::has_an_endless_analysis;
 use executed_code::{
     fails_late_and_replays_slowly, panics_after_a_wakeup, panics_later_in_each_run,
 };
@@ -59,7 +61,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 79] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 80] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -81,6 +83,7 @@ const SAMPLE_TESTS: [harness::Test; 79] = sample_tests! {
     prints_megabytes
     warns_and_fails
     reports_slowly waits_for_a_stuck_handler warns_slowly
+    has_an_endless_analysis
 };
 
 fn main() -> ExitCode {

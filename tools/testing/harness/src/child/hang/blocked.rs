@@ -1,9 +1,12 @@
-//! Lists the servers' threads that were blocked while a simulated test waited in vain.
+//! Lists the servers' threads that were blocked while a simulated test waited in vain for a
+//! leader or an agreement.
 
+use super::MIN_STUCK_TIME;
 use super::findings::is_in_service;
 use super::snapshot::{NamedThread, began_after_restart, list_blocked_threads};
 use super::wait_graph::wait_reason;
-use super::{MIN_STUCK_TIME, ThreadEntry, ThreadGroup, WaitReason, thread_groups};
+use crate::child::thread_groups::{self, ThreadEntry, ThreadGroup};
+use crate::child::wait_reason::WaitReason;
 use std::cmp::Reverse;
 use std::time::Duration;
 

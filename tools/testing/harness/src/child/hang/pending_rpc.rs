@@ -1,6 +1,6 @@
 //! Finds the RPCs whose handlers have not returned.
 
-use record::{Rpc, Sender};
+use record::{Invocation, Rpc, Sender};
 use std::fmt;
 use std::time::Duration;
 
@@ -31,6 +31,14 @@ pub(super) fn oldest_pending_rpc(server: usize) -> Option<PendingRpc> {
     pending_rpcs()
         .into_iter()
         .find_map(|(sender, rpc)| (sender == Sender::Server(server)).then_some(rpc))
+}
+
+/// Returns the server of the oldest request for `call` whose handler is still running.
+pub(super) fn server_handling(call: &Invocation) -> Option<usize> {
+    pending_rpcs().into_iter().find_map(|(sender, rpc)| {
+        let is_for_call = sender.client_name() == Some(&call.who) && rpc.sent_at >= call.at;
+        is_for_call.then_some(rpc.target)
+    })
 }
 
 /// Returns a line for each of the oldest RPCs whose handlers are still running.

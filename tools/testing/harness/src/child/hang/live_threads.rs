@@ -1,0 +1,105 @@
+//! Takes the backtraces of the running servers' threads, the clerks and the test.
+
+use crate::child::thread_groups::{self, ThreadEntry, ThreadGroup, parse_task_name};
+use crate::child::thread_leaks::HARNESS_THREAD_PREFIX;
+use crate::child::thread_list::{self, POOL_THREAD_PREFIX, ThreadInfo};
+use crate::child::{ipc, thread_owners};
+use labrpc::TaskName;
+use std::time::Duration;
+
+/// The threads at one moment, without the harness's own and the idle ones in labrpc's pool.
+pub(in crate::child) struct LiveThreads {
+    /// No group has threads of two servers.
+    pub(super) groups: Vec<ThreadGroup>,
+    /// The number of threads that crashed servers have left behind. They are not in `groups`.
+    pub(super) crashed_count: usize,
+}
+
+impl LiveThreads {
+    pub(in crate::child) fn capture() -> LiveThreads {
+        let threads = thread_list::list_inspectable_threads();
+        let (mut entries, crashed_count) = if sim::is_simulated() {
+            list_simulated(&threads)
+        } else {
+            list_in_real_time(&threads)
+        };
+        let test_id = find_test_thread(&threads);
+        for entry in &mut entries {
+            if test_id.is_some() && entry.id == test_id {
+                entry.task = TaskName::Other("the test".to_string());
+            }
+        }
+        entries.retain(|entry| !entry.task.to_string().starts_with(HARNESS_THREAD_PREFIX));
+        LiveThreads {
+            groups: thread_groups::group_threads(entries, |_| true),
+            crashed_count,
+        }
+    }
+}
+
+/// Returns the entries, and the number of threads of crashed servers. This cannot ask labrpc,
+/// because a simulated thread may hold the pool's lock.
+fn list_simulated(threads: &[ThreadInfo]) -> (Vec<ThreadEntry>, usize) {
+    let crashed = sim::retired_threads();
+    let mut entries = Vec::new();
+    // The first thread is the simulator's own.
+    for thread in threads.iter().skip(1) {
+        if crashed.binary_search(&thread.id).is_err() {
+            let name = sim::describe_thread(thread.id).unwrap_or("unnamed thread".to_string());
+            if !name.starts_with(POOL_THREAD_PREFIX) {
+                entries.push(new_entry(thread, parse_task_name(name)));
+            }
+        }
+    }
+    (entries, crashed.len())
+}
+
+/// Returns the entries, and the number of threads of crashed servers.
+fn list_in_real_time(threads: &[ThreadInfo]) -> (Vec<ThreadEntry>, usize) {
+    let tasks = labrpc::running().into_iter();
+    let now = record::elapsed();
+    let (crashed, tasks): (Vec<_>, Vec<_>) =
+        tasks.partition(|task| has_crashed_since(&task.name, now.saturating_sub(task.elapsed)));
+    let mut crashed_count = crashed.len();
+    let mut entries = thread_groups::entries_for_tasks(tasks, threads);
+    for thread in thread_list::threads_outside_pool(threads) {
+        let task = thread_owners::task_name_for_thread(thread);
+        let task = task.unwrap_or_else(|| TaskName::from(thread.name.as_str()));
+        if has_crashed_since(
+            &task,
+            thread_owners::start_time_of_thread(thread).unwrap_or(now),
+        ) {
+            crashed_count += 1;
+        } else {
+            entries.push(new_entry(thread, task));
+        }
+    }
+    (entries, crashed_count)
+}
+
+fn new_entry(thread: &ThreadInfo, task: TaskName) -> ThreadEntry {
+    ThreadEntry {
+        id: Some(thread.id),
+        task,
+        is_std_thread: false,
+        spawn_site: None,
+    }
+}
+
+/// Whether the server of `task` is known to have been down at or after `time`.
+fn has_crashed_since(task: &TaskName, time: Duration) -> bool {
+    record::with_cluster_events(|events| {
+        let mut lives = events.lives.iter();
+        let last = lives.rfind(|event| Some(event.server) == task.server());
+        last.is_some_and(|event| !event.is_up || event.at > time)
+    })
+}
+
+fn find_test_thread(threads: &[ThreadInfo]) -> Option<usize> {
+    // The thread is named after the test, but the kernel truncates names. Younger threads may have
+    // inherited the name.
+    let test = &ipc::request()?.test;
+    let has_test_name =
+        |thread: &&ThreadInfo| !thread.name.is_empty() && test.starts_with(&thread.name);
+    Some(threads.iter().find(has_test_name)?.id)
+}

@@ -1,0 +1,124 @@
+//! Makes Ctrl-C print what is known about a failed or stuck test before it ends the process.
+//!
+//! Ctrl-C is deferred only while some child has such news. It does not reach the children, because
+//! each has its own process group.
+
+use super::child_process::ChildProcess;
+use super::child_results::ReportedResult;
+use crate::protocol::RunRequest;
+use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
+use parking_lot::Mutex;
+use std::io::Write;
+use std::time::{Duration, Instant};
+
+/// How long a stuck child may take to list its threads. A second Ctrl-C ends the wait.
+const THREAD_LIST_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The number of watches that are deferring Ctrl-C. The last one lets it end the process.
+static DEFERRAL_COUNT: Mutex<usize> = Mutex::new(0);
+
+/// Watches for Ctrl-C during one run.
+pub(super) struct InterruptWatch<'a> {
+    request: &'a RunRequest,
+    is_deferring: bool,
+}
+
+impl InterruptWatch<'_> {
+    pub(super) fn new(request: &RunRequest) -> InterruptWatch<'_> {
+        InterruptWatch {
+            request,
+            is_deferring: false,
+        }
+    }
+
+    /// Starts to defer Ctrl-C if `child` has news. After Ctrl-C, prints them and never returns.
+    pub(super) fn poll(&mut self, child: &mut ChildProcess) {
+        if !self.is_deferring && self.has_news(child) {
+            let mut count = DEFERRAL_COUNT.lock();
+            self.is_deferring = *count > 0 || sim::os::defer_interrupt();
+            *count += usize::from(self.is_deferring);
+        }
+        if self.is_deferring && sim::os::was_interrupted() {
+            let text = self
+                .describe_failure(child)
+                .unwrap_or_else(|| self.list_threads(child));
+            let _ = std::io::stderr().write_all(text.as_bytes());
+            self.stop_deferring();
+            loop {
+                std::thread::park();
+            }
+        }
+    }
+
+    fn has_news(&self, child: &ChildProcess) -> bool {
+        let request = self.request;
+        let is_shown = request.simulation.as_ref().is_none_or(|run| run.is_shown);
+        let has_failed =
+            request.first_run_output.is_some() || child.results.has_provisional_failure();
+        is_shown && !request.is_untrusted && (has_failed || child.results.has_threads_on_request)
+    }
+
+    fn describe_failure(&self, child: &ChildProcess) -> Option<String> {
+        let results = &child.results;
+        let result = results
+            .final_result
+            .as_ref()
+            .or(results.provisional_result.as_ref());
+        let message = match result {
+            Some(ReportedResult::Failed { failure, .. }) => {
+                let mut failure = failure.clone();
+                failure.appendix.clear();
+                wrap_message(&format!("{FAILED_LINE_PREFIX} -- {failure}\n"))
+            }
+            _ => self.request.first_run_output.clone()?,
+        };
+        let test = &self.request.test;
+        let note = format_missing_analysis(results.has_final_result(), "was interrupted");
+        let mut text = format!("\n{test}:\n{message}{}\n", wrap_message(&note));
+        if let Some(run) = &self.request.simulation {
+            let command = self.request.replay_command.clone();
+            let command = command.unwrap_or_else(|| run.replay_command(test));
+            let seed = run.seed;
+            text += &format!("{test} failed with seed {seed}. To replay it, run:\n  {command}\n");
+        }
+        Some(text)
+    }
+
+    fn list_threads(&self, child: &mut ChildProcess) -> String {
+        child.request_threads();
+        let deadline = Instant::now() + THREAD_LIST_TIMEOUT;
+        child.supervise_until(deadline, |results| results.threads.is_some(), &mut |_| {});
+        let threads = child.results.threads.as_deref();
+        let threads = threads.unwrap_or("Its threads could not be listed.\n");
+        wrap_message(&format!(
+            "\n{} was interrupted.\n{threads}",
+            self.request.test
+        ))
+    }
+
+    fn stop_deferring(&mut self) {
+        if std::mem::take(&mut self.is_deferring) {
+            let mut count = DEFERRAL_COUNT.lock();
+            *count -= 1;
+            if *count == 0 {
+                sim::os::resume_interrupts();
+            }
+        }
+    }
+}
+
+impl Drop for InterruptWatch<'_> {
+    fn drop(&mut self) {
+        self.stop_deferring();
+    }
+}
+
+/// Returns the line that says what a failure lacks. `fate` completes "the analysis ...".
+pub(super) fn format_missing_analysis(has_message: bool, fate: &str) -> String {
+    let missing = if has_message {
+        "failure report"
+    } else {
+        "diagnosis, trace or failure report"
+    };
+    format!("  note: no {missing}, because the analysis {fate}")
+}
