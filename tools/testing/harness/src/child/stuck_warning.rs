@@ -5,7 +5,6 @@ use super::hang::{self, LiveThreads};
 use super::{ipc, lock_ignoring_poison, output, thread_list};
 use crate::protocol::ChildMessage;
 use crate::terminal::wrap_message;
-use report::Explanation;
 use std::sync::Mutex;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -72,7 +71,7 @@ fn print_warning(call: &str) {
         "\nwarning: {call} has been stuck for {} s. The test goes on.\n{}{}",
         STUCK_WARNING_DELAY.as_secs(),
         hang::format_pending_rpcs(),
-        hang::format_recent_requests(STUCK_WARNING_DELAY)
+        hang::format_recent_requests()
     );
     if thread_list::may_take_backtraces() {
         text += &hang::format_threads(&LiveThreads::capture());
@@ -81,10 +80,6 @@ fn print_warning(call: &str) {
         text += "  help: press Ctrl-C to stop the test and see the line that each thread is at\n";
     }
     output::write_stderr(&wrap_message(&text));
-    if let Some(diagnosis) = hang::diagnose_stuck_threads() {
-        let Explanation { summary, body, .. } = Explanation::from(&diagnosis);
-        output::write_stderr(&wrap_message(&format!("  note: {summary}\n{body}\n")));
-    }
 }
 
 /// Sends the list of threads to the parent, which is about to end the test after Ctrl-C.

@@ -9,6 +9,9 @@ use std::time::Duration;
 /// How many of the newest RPCs are read. No RPC can be sent meanwhile.
 const MAX_READ_RPCS: usize = 10_000;
 
+/// Only requests of this last period count. Earlier ones may be the ordinary search for a leader.
+const RECENT_PERIOD: Duration = Duration::from_secs(5);
+
 const MAX_QUOTED_CHARS: usize = 160;
 
 /// Returns the operation of a clerk that has been pending the longest.
@@ -21,9 +24,9 @@ pub(super) fn oldest_clerk_call() -> Option<Invocation> {
     })
 }
 
-/// Describes what the oldest pending clerk and the busiest server sent in the last `period`.
-pub(in crate::child) fn format_recent_requests(period: Duration) -> String {
-    let since = record::elapsed().saturating_sub(period);
+/// Describes what the oldest pending clerk and the busiest server sent recently.
+pub(in crate::child) fn format_recent_requests() -> String {
+    let since = record::elapsed().saturating_sub(RECENT_PERIOD);
     let clerk = oldest_clerk_call().map(|call| call.who);
     record::with_rpcs(|rpcs, _| {
         let mut of_clerk = Vec::new();
@@ -51,8 +54,9 @@ fn describe_requests(rpcs: &RecordedRpcs, sender: &str, sent: &[&Rpc]) -> String
         return String::new();
     };
     let mut text = format!(
-        "  {sender} has sent at least {} requests since, most recently {} {}\n",
+        "  {sender} sent at least {} requests in the last {} s, most recently {} {}\n",
         sent.len(),
+        RECENT_PERIOD.as_secs(),
         rpcs.methods[usize::from(newest.method)].name,
         shorten(&rpcs.describe_args(newest).unwrap_or_default())
     );
