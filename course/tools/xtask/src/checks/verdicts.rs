@@ -38,7 +38,7 @@ const SUBMISSIONS: [Submission; 9] = [
     submission("grader/polls-after-kill", "2C", "figure8_2c,persist2"),
     submission("grader/go-habits", "2C", "figure8_2c,persist2"),
     submission("grader/go-habits", "3A", "linearizable"),
-    submission("mutants/append-not-persisted", "2C", "figure8_2c"),
+    submission("mutants/append-not-persisted", "2C", "persist1"),
     submission("mutants/no-consistency-check", "2C", "figure8_unreliable"),
     submission("mutants/no-duplicate-table", "3A", "unreliable_one_key"),
 ];
@@ -70,13 +70,16 @@ pub fn check(context: &Context<'_>) -> Result<()> {
             format_ratio(current.usage.peak_kib, released.usage.peak_kib),
         );
         let is_mutant = submission.solution.starts_with("mutants/");
+        if is_mutant && released.scores.values().all(|points| *points > 0.0) {
+            problems.push(format!("{name} failed no test then, so it proves nothing"));
+        }
         for change in list_wrong_changes(&released.scores, &current.scores, is_mutant) {
             problems.push(format!("{name}: {change}"));
         }
     }
     ensure!(
         problems.is_empty(),
-        "these verdicts of {release} have changed:\n{}",
+        "the comparison with {release} failed:\n{}",
         problems.join("\n")
     );
     Ok(())
