@@ -21,6 +21,15 @@ use std::time::{Duration, Instant};
 /// any heartbeat interval that the tests allow.
 const MIN_EARLY_FAILURE_INTERVAL: Duration = Duration::from_millis(20);
 
+static ARE_CALLS_SUSPENDED: AtomicBool = AtomicBool::new(false);
+
+/// Keeps all calls through retired endpoints from ever completing. The harness calls this when it
+/// suspends the threads of crashed servers, so that their retry loops and closures stop too.
+#[doc(hidden)]
+pub fn suspend_retired_calls() {
+    ARE_CALLS_SUSPENDED.store(true, Ordering::Relaxed);
+}
+
 /// Tracks whether the owner of an endpoint has crashed.
 #[derive(Default)]
 pub(crate) struct Retirement {
@@ -35,6 +44,10 @@ impl Retirement {
 
     pub(crate) fn is_retired(&self) -> bool {
         self.is_retired.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_suspended(&self) -> bool {
+        self.is_retired() && ARE_CALLS_SUSPENDED.load(Ordering::Relaxed)
     }
 
     /// Records a call of the current task, and returns whether it fails early.

@@ -85,10 +85,11 @@ pub(super) fn has_suspended_threads() -> bool {
     with_registry(|registry| registry.has_suspended)
 }
 
-/// If crashed servers have too many threads or have run for too long, suspends their timer loops.
+/// If crashed servers have too many threads or have run for too long, suspends their timer loops
+/// and their calls.
 ///
 /// A wait without a timeout is left alone, because it may be for a lock that running servers need.
-/// So is the holder of a lock, which the network may need to run the closure of a `go_to`.
+/// So is the holder of a lock, which the test may need for a last call of `get_state`.
 pub(super) fn suspend_if_overloaded() {
     let leaked = with_registry(|registry| {
         if !registry.has_suspended && !is_overloaded() {
@@ -103,6 +104,7 @@ pub(super) fn suspend_if_overloaded() {
         leaked.retain(|id| !lock_holders.contains(id));
         if !leaked.is_empty() && !registry.has_suspended {
             registry.has_suspended = true;
+            labrpc::suspend_retired_calls();
             ipc::send_to_parent(ChildMessage::SuspendedThreads);
         }
         leaked
