@@ -156,8 +156,8 @@ fn report_json(
         .map(|(id, client)| (id.to_string(), client))
         .collect();
     let trace = input.story.trace.as_ref();
-    let trace_events = trace.map(TraceTable::to_events);
-    let events = trace_events.as_ref().unwrap_or(&input.story.events);
+    let mut events = trace.map(TraceTable::to_events).unwrap_or_default();
+    events.extend_from_slice(input.story.listed_events());
     let all_events = Vec::from_iter(&input.story.events);
     let omitted_count = input.story.count_omitted(&all_events);
     let diagnosis = input.story.diagnosis.as_ref();
@@ -194,7 +194,7 @@ fn report_json(
         // The event history, and the number of events that it omits.
         "story": events.iter().map(event_json).collect::<Vec<Value>>(),
         "storyLeftOut": omitted_count.lower_bound(),
-        // If "story" is the trace of an operation, its table. Otherwise null.
+        // If "story" starts with the trace of an operation, its table. Otherwise null.
         "trace": trace.map(|trace| json!({
             "heading": trace.heading,
             "rows": trace.cells(),

@@ -5,8 +5,10 @@ use crate::analysis::inference::Analysis;
 use crate::analysis::text::{format_seconds, format_time, wrap_line};
 use crate::event_history::EventHistory;
 use crate::event_history::event::{Anchor, Event};
+use crate::event_history::trace_table::TraceTable;
 use crate::event_history::verification::{VERIFY_ENV_VAR, verify};
 use crate::explain::client_requests::return_time;
+use crate::explain::service_analysis::ServiceAnalysis;
 use record::Invocation;
 use std::collections::HashSet;
 use std::time::Duration;
@@ -84,8 +86,16 @@ fn progress_advice(idle_time: Duration) -> String {
     }
 }
 
-/// Formats the trace of the operation that went wrong, or else the event history as a list with
-/// times. Returns "" if there are no events.
+/// Formats only the trace of a pending operation, which is the recording's focus or else the oldest
+/// stuck one. This runs no checker, so it also suits a test that has not failed.
+pub fn format_pending_trace(analysis: &Analysis<'_>) -> Option<String> {
+    let service = ServiceAnalysis::new(analysis);
+    service.shown_trace()?.pending()?;
+    Some(TraceTable::of_failure(&service, None)?.to_string())
+}
+
+/// Formats the trace of the operation that went wrong, and the event history as a list with times.
+/// Returns "" if there is neither.
 ///
 /// If `debug_command` is the result of `SimulatedRun::debug_command`, the
 /// text is followed by a command that stops in a debugger at the most relevant event.
@@ -94,13 +104,14 @@ pub fn format_event_history(
     history: &EventHistory,
     debug_command: Option<&str>,
 ) -> String {
-    if history.events.is_empty() {
+    if history.events.is_empty() && history.trace.is_none() {
         return String::new();
     }
     let mut text = match &history.trace {
-        Some(trace) if !history.are_events_hidden => format!("\n{trace}"),
-        _ => format_events(history, &select_events(history)),
+        Some(trace) => format!("\n{trace}"),
+        None => String::new(),
     };
+    text += &format_events(history, &select_events(history));
     if std::env::var_os(VERIFY_ENV_VAR).is_some() {
         text += &match verify_printed_events(analysis, history) {
             Ok(count) => format!("\nverified events: {count}"),
@@ -115,8 +126,9 @@ pub fn format_event_history(
             text += &wrap_line("  ", &format!("{gap}."));
         }
     }
-    // Stop at the cause if it happened on a server, and otherwise at the last event that did.
-    let on_servers = history.events.iter().filter(|event| event.server.is_some());
+    // Stop at the cause, or else at the trace's main request, or else at the last event.
+    let events = history.events.iter().chain(&history.main_request);
+    let on_servers = events.filter(|event| event.server.is_some());
     if let Some(event) = on_servers.max_by_key(|event| event.is_cause)
         && let (Some(server), Some(command)) = (event.server, debug_command)
     {
@@ -144,7 +156,7 @@ fn select_events(history: &EventHistory) -> Vec<&Event> {
     if history.are_events_hidden {
         return Vec::new();
     }
-    let mut events = Vec::from_iter(&history.events);
+    let mut events = Vec::from_iter(history.listed_events());
     let max_events =
         events.iter().filter(|event| event.is_required()).count() + MAX_EVENTS_IN_SHORT_LIST;
     while let Some(max_lines) = history.max_event_lines

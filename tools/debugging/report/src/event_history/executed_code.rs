@@ -49,7 +49,7 @@ impl EventHistory {
             let numbers = BTreeSet::from_iter(segments.leading_to(failed_segment));
             let line = describe("code that ran just before", numbers, "");
             self.executed_code = line.map(ExecutedCode::BeforeFailure);
-        } else if let (Some(_), [event]) = (&self.trace, &self.events[..]) {
+        } else if let Some(event) = &self.main_request {
             let server = event
                 .server
                 .map_or("the clerk".to_string(), |n| format!("server {n}"));

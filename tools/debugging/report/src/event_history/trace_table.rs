@@ -12,7 +12,6 @@ use crate::analysis::citation::{CitableRpc, Citation, Entry};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::text::{format_seconds, wrap_line};
 use crate::explain::client_requests::return_time;
-use crate::explain::command_log::Fate;
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, OperationTrace, Trace, WriteFault, result_contains_write};
 use record::HistoryEntry;
@@ -38,6 +37,8 @@ pub(crate) struct TraceTable {
     pub(crate) notes: Vec<String>,
     /// The request that says most about the failure, or the operation if it sent none.
     pub(super) main_citation: Citation,
+    /// Whether the table has all evidence of the failure, so that no list of events follows it.
+    pub(crate) replaces_events: bool,
 }
 
 /// A row of the table. The description of its event is the outcome.
@@ -52,20 +53,22 @@ struct Row {
 }
 
 impl TraceTable {
-    /// Returns the trace, unless the failure concerns no operation or is better shown by the events
-    /// on a server, as a bug in Raft is.
+    /// Returns the trace of the failure's operation. A pending operation always has one. One that
+    /// returned has none if the events on a server show the failure better, as for a bug in Raft.
     pub(crate) fn of_failure(
         analysis: &ServiceAnalysis<'_, '_>,
         diagnosis: Option<&Diagnosis>,
     ) -> Option<TraceTable> {
-        let trace = analysis.trace()?;
-        let is_about_operation = match diagnosis {
+        let trace = analysis.shown_trace()?;
+        let replaces_events = match diagnosis {
             Some(diagnosis) => rests_on_requests(analysis, diagnosis),
-            None => trace.wrong_get().is_some() || waits_for_service(analysis, trace),
+            None => trace.wrong_get().is_some(),
         };
-        if !is_about_operation {
+        if !replaces_events && trace.pending().is_none() {
             return None;
         }
+        // Otherwise, the evidence is among the events that follow the table.
+        let diagnosis = diagnosis.filter(|_| replaces_events);
         let citations = Vec::from_iter(diagnosis.into_iter().flat_map(Diagnosis::citations));
         let cited_rpcs =
             Vec::from_iter(
@@ -81,6 +84,7 @@ impl TraceTable {
         loop {
             let mut table = TraceTable::new(analysis, trace, follows_get, &cited_rpcs, entry_count);
             if entry_count == 0 || table.to_string().lines().count() <= MAX_TRACE_LINES {
+                table.replaces_events = replaces_events;
                 table.add_cited_events(analysis, &citations);
                 table.add_holds(analysis, trace);
                 if let Some(row) = cited_rpcs.first().and_then(|number| table.row_of(*number)) {
@@ -139,6 +143,7 @@ impl TraceTable {
                 .map_or(Citation::of_operation(followed.operation), |main| {
                     main.request.cite_reply()
                 }),
+            replaces_events: false,
         }
     }
 
@@ -313,19 +318,6 @@ fn rests_on_requests(analysis: &ServiceAnalysis<'_, '_>, diagnosis: &Diagnosis) 
     let mut proof = diagnosis.proof.iter();
     citations.any(|citation| is_between_servers(&citation) == Some(false))
         && proof.all(|citation| is_between_servers(citation) != Some(true))
-}
-
-/// Whether an operation is pending although there is a leader, and not because Raft has yet to
-/// commit or replace any of its entries.
-fn waits_for_service(analysis: &ServiceAnalysis<'_, '_>, trace: &Trace<'_>) -> bool {
-    trace.pending().is_some_and(|pending| {
-        let mut fates = pending
-            .entries()
-            .map(|e| analysis.command_log().fate(e))
-            .peekable();
-        let has_only_open_entries = fates.peek().is_some() && fates.all(|fate| fate == Fate::Open);
-        !has_only_open_entries && !analysis.leaders_at(analysis.end).is_empty()
-    })
 }
 
 /// Returns the attempt that completed the operation, or else the one that still waits, or else the

@@ -17,22 +17,23 @@ use std::collections::HashSet;
 /// If this variable is set, a failure says whether its events or its trace passed the comparison.
 pub(crate) const VERIFY_ENV_VAR: &str = "REPORT_VERIFY_EVENTS";
 
-/// Compares the trace of `history` with the recording. If it has none, compares the `printed`
-/// events and the printed number of omitted ones. Returns the number of recorded events in scope.
+/// Compares the trace of `history`, the `printed` events and the printed number of omitted ones
+/// with the recording. Returns the number of recorded events in scope.
 pub(crate) fn verify(
     analysis: &Analysis<'_>,
     history: &EventHistory,
     printed: &[&Event],
     omitted_count: usize,
 ) -> Result<usize, String> {
-    if let Some(trace) = &history.trace {
-        return trace.verify(&ServiceAnalysis::new(analysis));
-    }
+    let request_count = match &history.trace {
+        Some(trace) => trace.verify(&ServiceAnalysis::new(analysis))?,
+        None => 0,
+    };
     for row in printed {
         verify_row(analysis, row)?;
     }
     let Some(subject) = history.subject else {
-        return Ok(0);
+        return Ok(request_count);
     };
     let recorded = list_recorded_events(analysis, subject);
     let count_missing = |rows: &[&Event]| {
@@ -54,7 +55,7 @@ pub(crate) fn verify(
             "{unprinted_count} events are not printed, but the heading says {omitted_count}"
         ));
     }
-    Ok(recorded.len())
+    Ok(request_count + recorded.len())
 }
 
 /// Checks that a row that stands for several entries covers the values of each.

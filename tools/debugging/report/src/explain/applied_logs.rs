@@ -6,12 +6,13 @@
 //! does not contain its index, and a retried one can be at several indexes. Its index is therefore
 //! inferred from the RPCs and from the commands around it.
 
+mod adjacency;
 mod comparison;
 mod sent_log;
 mod steps;
 
 pub(crate) use comparison::{Apply, Divergence, Origin, OutOfOrderApply};
-pub(crate) use sent_log::SentLog;
+pub(crate) use sent_log::{SentCopy, SentLog};
 
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};

@@ -3,11 +3,13 @@
 //! A command is recognized by its digest. An index is the one in Raft's RPCs, so it counts any
 //! no-op entries, even if Raft hides those from the service.
 
-use super::applied_logs::{AppliedLogs, SentLog};
+use super::applied_logs::{AppliedLogs, Apply, SentCopy, SentLog};
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::inference::Analysis;
+use crate::analysis::vec_map::VecMap;
 use record::{ServiceEvent, StartCall};
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::iter;
 use std::time::Duration;
 
 /// How long a server can be the leader before a poll of `get_state` shows it.
@@ -32,11 +34,20 @@ pub(crate) enum Fate {
     Open,
 }
 
-/// An event in which a server applied a command, with the index if that is known.
+/// An event in which a server applied a command.
 #[derive(Clone, Copy)]
 pub(crate) struct AppliedEntry<'a> {
     pub(crate) event: &'a ServiceEvent,
+    /// The most likely index, if there is one.
     pub(crate) index: Option<u64>,
+    is_index_certain: bool,
+}
+
+impl AppliedEntry<'_> {
+    /// Returns the index, unless the server may have applied another copy of a retried command.
+    pub(crate) fn certain_index(&self) -> Option<u64> {
+        self.index.filter(|_| self.is_index_certain)
+    }
 }
 
 /// The entries of all calls of `start`, and the committed log.
@@ -53,6 +64,14 @@ pub(crate) struct CommandLog<'a> {
     unsent_digests: HashSet<u64>,
 }
 
+/// The copy of a command that a server most likely applied.
+#[derive(Clone, Copy)]
+struct CopyChoice<'s> {
+    copy: &'s SentCopy,
+    /// Whether no other recorded copy is possible.
+    is_only_candidate: bool,
+}
+
 impl<'a> CommandLog<'a> {
     pub(super) fn new(analysis: &Analysis<'a>, logs: &AppliedLogs<'a>) -> CommandLog<'a> {
         let mut log = CommandLog {
@@ -63,38 +82,85 @@ impl<'a> CommandLog<'a> {
             unsent_digests: HashSet::new(),
         };
         let has_all_applies = analysis.covers(Source::Conversions, TEST_START);
-        let mut last_indexes: HashMap<_, Option<u64>> = HashMap::new();
+        // When each command first got an entry that no recorded RPC shows.
+        let mut unsent_since = HashMap::new();
+        for entry in log.entries.iter().flatten().filter(|e| e.index.is_none()) {
+            unsent_since
+                .entry(entry.call.digest)
+                .or_insert(entry.call.at);
+        }
+        let mut last_indexes: BTreeMap<_, Option<u64>> = BTreeMap::new();
+        let mut sent_so_far: HashMap<u64, Vec<&SentCopy>> = HashMap::new();
         for apply in &logs.applies {
             let event = apply.command;
-            let mut candidates = Vec::from_iter(logs.sent.copies_of(event.digest));
-            if candidates.is_empty() {
+            let all_copies = logs.sent.copies_of(event.digest);
+            if all_copies.is_empty() {
                 log.unsent_digests.insert(event.digest);
             }
-            candidates.retain(|copy| {
-                copy.sent <= event.at
-                    && apply.indexes.binary_search(&copy.index).is_ok()
-                    && log.fate_at(copy.index, copy.term) != Fate::Replaced
-            });
-            // Copies of a command that are next to each other are applied one after another.
+            let copies = sent_so_far.entry(event.digest).or_default();
+            while let Some(copy) = all_copies.get(copies.len())
+                && copy.sent <= event.at
+            {
+                copies.insert(copies.partition_point(|c| c.index <= copy.index), copy);
+            }
             let incarnation = analysis.incarnations.running_at(event.server, event.at);
             let last_index = last_indexes.entry((event.server, incarnation)).or_default();
-            let indexes = candidates.iter().map(|copy| copy.index);
-            let next_index = indexes.clone().filter(|i| Some(*i) > *last_index).min();
-            let is_ambiguous = !has_all_applies && last_index.is_none() && candidates.len() > 1;
-            let index = next_index
-                .filter(|_| !apply.follows_snapshot)
-                .or(indexes.max())
-                .filter(|_| !is_ambiguous);
-            if let Some(copy) = candidates.iter().rfind(|copy| Some(copy.index) == index) {
+            let has_unsent_copy = unsent_since
+                .get(&event.digest)
+                .is_some_and(|at| *at <= event.at);
+            let choice = log
+                .choose_copy(apply, copies, *last_index)
+                .filter(|choice| {
+                    let lacks_start = !has_all_applies && last_index.is_none();
+                    choice.is_only_candidate || !lacks_start
+                });
+            if let Some(CopyChoice { copy, .. }) = choice {
                 log.committed_terms.entry(copy.index).or_insert(copy.term);
             }
+            let index = choice.map(|choice| choice.copy.index);
+            // An index that comes twice may stand for a copy whose call of `start` was not seen.
+            let may_be_unseen_copy = log.entries.is_empty() && index <= *last_index;
             *last_index = index;
-            log.applies.push(AppliedEntry { event, index });
+            log.applies.push(AppliedEntry {
+                event,
+                index,
+                is_index_certain: choice.is_some_and(|choice| choice.is_only_candidate)
+                    && !has_unsent_copy
+                    && !may_be_unseen_copy,
+            });
         }
         if !log.applies.is_empty() && has_all_applies {
             log.applied_digests = Some(log.applies.iter().map(|one| one.event.digest).collect());
         }
         log
+    }
+
+    /// Chooses among the `copies` that were sent before `apply`, which are sorted by index.
+    /// `last_index` is the index that the same server applied before.
+    fn choose_copy<'s>(
+        &self,
+        apply: &Apply<'_>,
+        copies: &[&'s SentCopy],
+        last_index: Option<u64>,
+    ) -> Option<CopyChoice<'s>> {
+        let bounds = apply.index_bounds.as_ref()?;
+        let copies = &copies[..copies.partition_point(|copy| copy.index <= *bounds.end())];
+        let copies = &copies[copies.partition_point(|copy| copy.index < *bounds.start())..];
+        let is_possible = |copy: &&&SentCopy| self.fate_at(copy.index, copy.term) != Fate::Replaced;
+        let mut from_highest = copies.iter().rev().filter(is_possible);
+        let mut copy = from_highest.next()?;
+        let is_only_candidate = from_highest.next().is_none();
+        if !is_only_candidate && !apply.follows_snapshot {
+            // Copies of a command that are next to each other are applied one after another.
+            let later = &copies[copies.partition_point(|copy| Some(copy.index) <= last_index)..];
+            let mut by_index = later.chunk_by(|one, next| one.index == next.index);
+            let next = by_index.find_map(|rivals| rivals.iter().rfind(is_possible));
+            copy = next.unwrap_or(copy);
+        }
+        Some(CopyChoice {
+            copy,
+            is_only_candidate,
+        })
     }
 
     pub(crate) fn fate(&self, entry: &LogEntry<'_>) -> Fate {
@@ -170,23 +236,37 @@ fn collect_announced_terms(analysis: &Analysis<'_>) -> BTreeMap<u64, u64> {
 fn find_entries<'a>(analysis: &Analysis<'a>, sent: &SentLog) -> Vec<Option<LogEntry<'a>>> {
     let calls = Vec::from_iter(analysis.recording.servers.start_calls.iter());
     let mut entries = Vec::from_iter(calls.iter().map(|call| unsent_entry(analysis, call)));
-    let mut unmatched: HashMap<(usize, u64), Vec<usize>> = HashMap::new();
-    for (number, call) in calls.iter().enumerate() {
-        let key = (call.server, call.digest);
-        unmatched.entry(key).or_default().push(number);
-    }
     let elections = analysis.role_changes().iter().filter(|c| c.is_leader());
     let leaders: HashMap<u64, usize> = elections.map(|c| (c.term, c.server)).collect();
-    for (digest, copies) in &sent.copies {
-        for copy in copies {
-            let leader = leaders.get(&copy.term).unwrap_or(&copy.sender);
-            let numbers = unmatched.entry((*leader, *digest)).or_default();
-            let earlier = &numbers[..numbers.partition_point(|n| calls[*n].at <= copy.sent)];
-            let is_in_term = |n: &usize| entries[*n].is_some_and(|e| e.term == Some(copy.term));
+    let mut calls_by_digest: HashMap<u64, Vec<usize>> = HashMap::new();
+    for (number, call) in calls.iter().enumerate() {
+        calls_by_digest.entry(call.digest).or_default().push(number);
+    }
+    for (digest, numbers) in calls_by_digest {
+        let mut numbers = numbers.into_iter().peekable();
+        // The calls before the current copy. A matched one is removed when it is next reached.
+        let mut by_server: VecMap<usize, Vec<usize>> = VecMap::default();
+        let mut by_term: VecMap<(u64, usize), VecDeque<usize>> = VecMap::default();
+        for copy in sent.copies_of(digest) {
+            while let Some(number) = numbers.next_if(|number| calls[*number].at <= copy.sent) {
+                let StartCall { server, at, .. } = *calls[number];
+                by_server.get_or_insert_with(server, Vec::new).push(number);
+                // The entry of a call from before the first recorded RPC was probably sent then.
+                if let Some(term) = entries[number].and_then(|entry| entry.term)
+                    && (at >= analysis.rpcs[0].sent || analysis.covers(Source::Entries, at))
+                {
+                    by_term
+                        .get_or_insert_with((term, server), VecDeque::new)
+                        .push_back(number);
+                }
+            }
+            let leader = *leaders.get(&copy.term).unwrap_or(&copy.sender);
+            let is_unmatched = |number: &usize| entries[*number].is_none_or(|e| e.index.is_none());
+            let oldest_in_term =
+                iter::from_fn(|| by_term.get_mut(&(copy.term, leader))?.pop_front());
             // A call may have begun before its server was seen as the leader.
-            let last = earlier.len().checked_sub(1);
-            if let Some(position) = earlier.iter().position(is_in_term).or(last) {
-                let number = numbers.remove(position);
+            let newest = iter::from_fn(|| by_server.get_mut(&leader)?.pop());
+            if let Some(number) = oldest_in_term.chain(newest).find(is_unmatched) {
                 entries[number] = Some(LogEntry {
                     call: calls[number],
                     term: Some(copy.term),
@@ -230,7 +310,7 @@ fn unsent_entry<'a>(analysis: &Analysis<'_>, call: &'a StartCall) -> Option<LogE
     // that kept accepting its requests.
     let mut changes = analysis.role_changes_of(call.server, call.at, soon);
     let term = changes.find(|change| change.is_leader())?.term;
-    let mut later = analysis.rpcs.iter().filter(|rpc| rpc.sent > soon);
+    let mut later = analysis.rpcs[analysis.rpcs.partition_point(|rpc| rpc.sent <= soon)..].iter();
     let has_follower =
         later.any(|rpc| rpc.from == call.server && rpc.term == Some(term) && rpc.is_accepted());
     (!has_follower).then(|| entry(None))

@@ -13,6 +13,7 @@ pub(crate) struct ServiceAnalysis<'r, 'a> {
     applied_logs: OnceCell<AppliedLogs<'a>>,
     command_log: OnceCell<CommandLog<'a>>,
     trace: OnceCell<Option<Trace<'a>>>,
+    oldest_pending: OnceCell<Option<Trace<'a>>>,
 }
 
 impl<'a> Deref for ServiceAnalysis<'_, 'a> {
@@ -30,6 +31,7 @@ impl<'r, 'a> ServiceAnalysis<'r, 'a> {
             applied_logs: OnceCell::new(),
             command_log: OnceCell::new(),
             trace: OnceCell::new(),
+            oldest_pending: OnceCell::new(),
         }
     }
 
@@ -54,5 +56,14 @@ impl<'r, 'a> ServiceAnalysis<'r, 'a> {
     /// Returns the trace of the operation that went wrong, if the failure concerns one.
     pub(crate) fn trace(&self) -> Option<&Trace<'a>> {
         self.trace.get_or_init(|| Trace::of_failure(self)).as_ref()
+    }
+
+    /// Like [`trace`](Self::trace), but falls back on the oldest pending operation. No checker may
+    /// blame that one, because the test may have cut its client off.
+    pub(crate) fn shown_trace(&self) -> Option<&Trace<'a>> {
+        let oldest = self
+            .oldest_pending
+            .get_or_init(|| Trace::of_oldest_pending(self));
+        self.trace().or(oldest.as_ref())
     }
 }

@@ -6,7 +6,7 @@ use super::applied_logs::find_snapshot_source;
 use super::client_requests::ClientRequest;
 use super::command_log::{AppliedEntry, LogEntry};
 use super::service_analysis::ServiceAnalysis;
-use super::trace::{Attempt, Delivery, OperationTrace, StartUse, Trace};
+use super::trace::{Attempt, Delivery, MIN_STUCK_OPERATION_TIME, OperationTrace, StartUse, Trace};
 use crate::analysis::coverage::{Source, TEST_START};
 use record::{Focus, ServiceEvent};
 use std::collections::HashSet;
@@ -28,6 +28,22 @@ impl<'a> Trace<'a> {
                 subject: failed,
                 witness: None,
             },
+        })
+    }
+
+    /// Traces the oldest pending operation, if it is stuck and the failure has no other focus.
+    pub(super) fn of_oldest_pending(analysis: &ServiceAnalysis<'_, 'a>) -> Option<Trace<'a>> {
+        if analysis.focus.is_some() {
+            return None;
+        }
+        let position = analysis.operations.iter().position(|operation| {
+            operation.ret.is_none()
+                && operation.call.what.key().is_some()
+                && operation.call.at + MIN_STUCK_OPERATION_TIME <= analysis.end
+        })?;
+        Some(Trace {
+            subject: trace_operation(analysis, position),
+            witness: None,
         })
     }
 }

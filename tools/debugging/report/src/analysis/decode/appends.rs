@@ -367,7 +367,12 @@ fn offset_from_consecutive_requests(
 /// type since its first one of this type.
 fn follows_other_request(appends: &RequestType, position: usize, rpcs: &[RaftRpc]) -> bool {
     let link = |position: usize| (rpcs[position].from, rpcs[position].to);
-    let is_append = |position: &usize| appends.calls.iter().any(|call| call.rpc == *position);
+    let is_append = |position: &usize| {
+        appends
+            .calls
+            .binary_search_by_key(position, |call| call.rpc)
+            .is_ok()
+    };
     (0..position)
         .filter(|earlier| link(*earlier) == link(position))
         .skip_while(|earlier| !is_append(earlier))

@@ -3,6 +3,7 @@
 use super::{name_operation, threads};
 use crate::analysis::coverage::Source;
 use crate::analysis::text::format_seconds;
+use crate::event_history::wording::shorten;
 use crate::explain::client_requests::format_id_fields;
 use crate::explain::command_log::{Fate, LogEntry};
 use crate::explain::handling::HandlerRun;
@@ -15,6 +16,9 @@ use std::time::Duration;
 
 /// The number of writes that are listed between two copies of a write.
 const MAX_LISTED_WRITES: usize = 2;
+
+/// A long request is cut to this many characters at each end.
+const REQUEST_END_CHARS: usize = 70;
 
 /// A server whose state matters at some time.
 #[derive(Clone, Copy)]
@@ -63,7 +67,8 @@ pub(super) fn describe_log(
     entries.sort_by_key(|entry| entry.call.at);
     let unlisted = entries.split_off(entries.len().min(entry_count.max(1)));
     let describe = |entry: &&LogEntry<'_>| describe_entry(analysis, subject, entry, &readers);
-    let mut notes = Vec::from_iter(entries.iter().map(describe));
+    let mut notes = Vec::from_iter(trace.pending().and_then(describe_last_request));
+    notes.extend(entries.iter().map(describe));
     if !unlisted.is_empty() {
         notes.push(summarize_entries(analysis, &unlisted));
     }
@@ -107,6 +112,19 @@ pub(super) fn describe_log(
         ));
     }
     notes
+}
+
+/// If the clerk retried, shows the last request as it was sent.
+fn describe_last_request(pending: &OperationTrace<'_>) -> Option<String> {
+    let [_, .., last] = &pending.attempts[..] else {
+        return None;
+    };
+    record::with_rpcs(|rpcs, _| {
+        let rpc = rpcs.get(last.request.rpc_id)?;
+        let method = &rpcs.methods[usize::from(rpc.method)].name;
+        let args = shorten(&rpcs.describe_args(rpc)?, REQUEST_END_CHARS);
+        Some(format!("last request: {method} {args}"))
+    })
 }
 
 /// Says what became of `entry`, and how the entry that was committed at its index reached the
@@ -218,8 +236,8 @@ fn describe_deliveries(
         let clause = match analysis.delivery(entry, server, reader.time) {
             Delivery::Applied(event) => format!("received {pronoun} at {}", at(event)),
             Delivery::Snapshot(event) => format!("decoded a snapshot instead at {}", at(event)),
-            Delivery::Skipped(_) => format!("received later entries, but not {pronoun}"),
-            Delivery::NotYet => format!("had not received {pronoun} {}", reader.occasion),
+            Delivery::Skipped(_) => format!("decoded later entries, but not {pronoun}"),
+            Delivery::NotYet => format!("had not decoded {pronoun} {}", reader.occasion),
             Delivery::Unknown => format!("was not seen to receive {pronoun}"),
         };
         clauses.push(format!("; server {server} {clause}"));
@@ -249,27 +267,30 @@ fn summarize_entries(analysis: &ServiceAnalysis<'_, '_>, entries: &[&LogEntry<'_
     format!("its other entries: {}", clauses.join("; "))
 }
 
-/// Says how far the reader's service had come, as in "received up to index 7 (at 1.2500)".
+/// Says how far the reader's service had come, as in "decoded up to index 7 (at 1.2500)". It may
+/// have taken more from the apply channel, which the lab cannot see.
 fn describe_progress(analysis: &ServiceAnalysis<'_, '_>, reader: Reader) -> String {
     let Reader { server, time, .. } = reader;
     let log = analysis.command_log();
     let Some(started) = analysis.incarnation_start_time(server, time) else {
         return "crashed".to_string();
     };
-    let last = log.applies_until(analysis, server, time).pop();
+    let applies = log.applies_until(analysis, server, time);
+    let last = applies.last();
     let since = last.map_or(started, |last| last.event.at);
     let logs = analysis.applied_logs();
     let restored = logs.snapshots_restored_by(server, since, time).last();
     let at = format_seconds(restored.map_or(since, |restored| restored.at));
-    let mut progress = match last.map(|last| last.index) {
-        _ if restored.is_some() => format!("received nothing since a snapshot at {at}"),
-        Some(Some(index)) => format!("received up to index {index} (at {at})"),
-        Some(None) => format!("last received an entry at {at}"),
-        None if !analysis.covers(Source::Conversions, started) => {
-            "received nothing that is still in the recording".to_string()
-        }
-        None if log.applies.is_empty() => "decoded no command".to_string(),
-        None => "received nothing".to_string(),
+    let count = analysis
+        .coverage
+        .count(Source::Conversions, started, applies.len());
+    let mut progress = match last.map(|last| last.certain_index()) {
+        _ if restored.is_some() => format!("decoded no command since a snapshot at {at}"),
+        Some(Some(index)) => format!("decoded up to index {index} (at {at})"),
+        Some(None) if applies.len() == 1 => format!("decoded {count} command (at {at})"),
+        Some(None) => format!("decoded {count} commands (the last at {at})"),
+        None if count.is_zero() => "not been seen to decode a command".to_string(),
+        None => "decoded no command that is still in the recording".to_string(),
     };
     if let Some(restart) = analysis.last_restart(server, Duration::ZERO, time) {
         progress += &format!(" after its restart at {}", format_seconds(restart.time()));
@@ -284,9 +305,12 @@ fn describe_apply_loop(analysis: &ServiceAnalysis<'_, '_>, reader: Reader) -> St
     let progress = describe_progress(analysis, reader);
     let mut text = format!("now: server {server} has {progress}");
     let last = log.applies_until(analysis, server, reader.time).pop();
-    let highest_index = log.highest_applied_index();
-    if let Some(index) = highest_index.filter(|index| Some(*index) > last.and_then(|l| l.index)) {
-        text += &format!(", and other servers up to index {index}");
+    let others = log.applies.iter().filter(|one| one.event.server != server);
+    let furthest = others.filter_map(|one| Some((one.certain_index()?, one.event.server)));
+    if let Some((index, other)) = furthest.max()
+        && Some(index) > last.and_then(|last| last.index)
+    {
+        text += &format!("; server {other} has decoded index {index}");
     }
     let mut events = analysis.servers.service_events.iter();
     let latest =

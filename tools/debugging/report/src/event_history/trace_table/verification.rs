@@ -13,7 +13,7 @@ impl TraceTable {
         &self,
         analysis: &ServiceAnalysis<'_, '_>,
     ) -> Result<usize, String> {
-        let trace = analysis.trace().ok_or("the failure has no trace")?;
+        let trace = analysis.shown_trace().ok_or("the failure has no trace")?;
         let mut rows = HashMap::new();
         for row in &self.rows {
             rows.extend(row.event.entries.iter().map(|one| (one.entry(), row)));
@@ -22,18 +22,19 @@ impl TraceTable {
         let mut missing_count = 0;
         for traced in trace.operations() {
             let id = traced.operation.id;
+            let common_id = traced.common_id();
+            let mut attempts = traced.attempts.iter().peekable();
             let requests = analysis.requests.iter();
             for request in requests.filter(|r| analysis.operations[r.operation].id == id) {
                 request_count += 1;
-                let mut attempts = traced.attempts.iter();
                 let (Some(row), Some(attempt)) = (
                     rows.get(&request.cite_request().entry()),
-                    attempts.find(|attempt| attempt.request.number == request.number),
+                    attempts.next_if(|attempt| attempt.request.number == request.number),
                 ) else {
                     missing_count += 1;
                     continue;
                 };
-                let own = describe_attempt(analysis, attempt, &traced.common_id());
+                let own = describe_attempt(analysis, attempt, &common_id);
                 if row.event.entries.len() > 1 && !covers(row, &own) {
                     let (row, own) = (&row.event.description, &own.event.description);
                     return Err(format!("the row \"{row}\" is false of \"{own}\""));

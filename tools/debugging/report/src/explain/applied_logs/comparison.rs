@@ -1,10 +1,12 @@
 //! Infers the log index of each applied command, and checks that servers applied consecutive
 //! entries.
 
+use super::adjacency::Adjacency;
 use super::sent_log::SentLog;
 use super::steps::{AppliedStep, PriorState};
 use record::ServiceEvent;
 use std::collections::{HashMap, HashSet};
+use std::ops::RangeInclusive;
 
 /// A server applied a command that was not the next one in the log, so it skipped or repeated
 /// entries.
@@ -56,8 +58,8 @@ pub(crate) struct Divergence<'a> {
 /// One application of a command by a running server.
 pub(crate) struct Apply<'a> {
     pub(crate) command: &'a ServiceEvent,
-    /// The log indexes that the command may have had, in ascending order.
-    pub(crate) indexes: Vec<u64>,
+    /// The lowest and the highest log index that the command may have had, if any RPC carried it.
+    pub(crate) index_bounds: Option<RangeInclusive<u64>>,
     /// Whether the server had restored a snapshot since its previous command.
     pub(crate) follows_snapshot: bool,
 }
@@ -70,9 +72,11 @@ pub(super) struct ApplyOrderCheck<'a, 's> {
     steps: Vec<AppliedStep<'a>>,
     sent: &'s SentLog,
     /// The possible log indexes of each step, in ascending order.
-    indexes: Vec<Vec<u64>>,
-    /// All commands that some server applied.
-    applied: HashSet<u64>,
+    indexes: Vec<&'s [u64]>,
+    /// Skips the entries that may be no-ops, because no server applied them.
+    possible_order: Adjacency,
+    /// Skips only the indexes at which a no-op was sent.
+    certain_order: Adjacency,
     /// For each command, the steps that directly followed it.
     successors: HashMap<u64, Vec<usize>>,
 }
@@ -80,9 +84,12 @@ pub(super) struct ApplyOrderCheck<'a, 's> {
 impl<'a, 's> ApplyOrderCheck<'a, 's> {
     pub(super) fn new(steps: Vec<AppliedStep<'a>>, sent: &'s SentLog) -> ApplyOrderCheck<'a, 's> {
         let digests = || steps.iter().map(|step| step.command.digest);
+        let applied: HashSet<u64> = digests().collect();
+        let may_be_no_op = |command: &Option<u64>| command.is_none_or(|c| !applied.contains(&c));
         let mut comparison = ApplyOrderCheck {
             indexes: digests().map(|digest| sent.indexes_of(digest)).collect(),
-            applied: digests().collect(),
+            possible_order: Adjacency::new(sent.find_indexes(may_be_no_op)),
+            certain_order: Adjacency::new(sent.find_indexes(Option::is_none)),
             successors: HashMap::new(),
             steps,
             sent,
@@ -106,7 +113,7 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
         let steps = self.steps.into_iter().zip(self.indexes);
         let applies = steps.map(|(step, indexes)| Apply {
             command: step.command,
-            indexes,
+            index_bounds: indexes.last().map(|highest| indexes[0]..=*highest),
             follows_snapshot: matches!(step.base, PriorState::Snapshot { .. }),
         });
         applies.collect()
@@ -131,65 +138,39 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
         if !matches!(self.steps[step].base, PriorState::Empty) {
             return;
         }
-        let mut indexes = self.indexes[step].clone();
-        indexes.retain(|index| self.is_next_command(0, *index));
-        if !indexes.is_empty() {
+        if let Some((_, indexes)) = self.certain_order.trim(&[0], self.indexes[step], false) {
             self.indexes[step] = indexes;
         }
     }
 
-    /// Removes those possible log indexes of `previous` and `step` that would not make them
-    /// consecutive entries. Does nothing if that would remove all of them.
+    /// Narrows the possible log indexes of `previous` and `step` to those that make them
+    /// consecutive entries. Does nothing if there are none.
     fn narrow_indexes(&mut self, previous: usize, step: usize) {
+        if let Some((before, after)) = self.consecutive_indexes(previous, step) {
+            self.indexes[previous] = before;
+            self.indexes[step] = after;
+        }
+    }
+
+    fn consecutive_indexes(&self, previous: usize, step: usize) -> Option<(&'s [u64], &'s [u64])> {
         let is_same_command = self.digest(previous) == self.digest(step);
-        let mut pairs = Vec::new();
-        for &last in &self.indexes[previous] {
-            for &index in &self.indexes[step] {
-                if self.is_next_index(last, index) || (is_same_command && index == last) {
-                    pairs.push((last, index));
-                }
-            }
-        }
-        if !pairs.is_empty() {
-            self.indexes[previous].retain(|index| pairs.iter().any(|pair| pair.0 == *index));
-            self.indexes[step].retain(|index| pairs.iter().any(|pair| pair.1 == *index));
-        }
-    }
-
-    /// Whether entry `index` may be the next command after entry `last`. Entries in between are
-    /// allowed only if they may be no-ops, which no server applies.
-    fn is_next_index(&self, last: u64, index: u64) -> bool {
-        let may_be_no_op = |index| {
-            let mut commands = self.sent.commands_at(index);
-            commands.any(|command| command.is_none_or(|command| !self.applied.contains(&command)))
-        };
-        last < index && (last + 1..index).all(may_be_no_op)
-    }
-
-    /// Like [`Self::is_next_index`], but a no-op must have been sent at each index in between.
-    fn is_next_command(&self, last: u64, index: u64) -> bool {
-        let has_no_op = |index| self.sent.commands_at(index).any(|sent| sent.is_none());
-        last < index && (last + 1..index).all(has_no_op)
+        self.possible_order
+            .trim(self.indexes[previous], self.indexes[step], is_same_command)
     }
 
     /// Whether it was correct to apply `step` right after `previous`. It was if their log indexes
     /// are consecutive, or if another server applied them in that order. It also was if they are
     /// the same command, because a server may decode a command twice.
     fn correctly_follows(&self, previous: usize, step: usize) -> bool {
-        let is_next = |last: &u64| {
-            let mut indexes = self.indexes[step].iter();
-            indexes.any(|index| self.is_next_index(*last, *index))
-        };
+        let indexes = self.indexes[step];
+        // The indexes of one command are slices of one list, so they share one if they overlap.
         let is_same_entry = |other: usize| {
-            let indexes = &self.indexes[step];
-            let may_share_index = indexes.is_empty()
-                || indexes
-                    .iter()
-                    .any(|index| self.indexes[other].contains(index));
-            self.digest(other) == self.digest(step) && may_share_index
+            self.digest(other) == self.digest(step)
+                && indexes.first() <= self.indexes[other].last()
+                && self.indexes[other].first() <= indexes.last()
         };
         self.digest(previous) == self.digest(step)
-            || self.indexes[previous].iter().any(is_next)
+            || self.consecutive_indexes(previous, step).is_some()
             || self.successors_elsewhere(previous, step).any(is_same_entry)
     }
 
@@ -219,7 +200,9 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
     fn is_in_order(&self, step: usize) -> bool {
         let first_index = self.indexes[step].first();
         match &self.steps[step].base {
-            PriorState::Empty => first_index.is_some_and(|index| self.is_next_index(0, *index)),
+            PriorState::Empty => {
+                first_index.is_some_and(|index| self.possible_order.is_next(0, *index))
+            }
             PriorState::Step(previous) => self.correctly_follows(*previous, step),
             // A snapshot may be encoded some time after the state was copied, so it may include
             // fewer commands than its server had applied.
@@ -268,23 +251,28 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
                 // Another server must have continued differently.
                 self.successors_elsewhere(*previous, step).next()?;
                 let origin = Origin::Command(self.steps[*previous].command);
-                (origin, self.indexes[*previous].clone())
+                (origin, self.indexes[*previous])
             }
             _ if self.follows_last_step_of_thread(step) => return None,
             PriorState::Empty if !self.is_on_live_thread(step) => return None,
-            PriorState::Empty => (Origin::Start, vec![0]),
+            PriorState::Empty => (Origin::Start, &[0][..]),
             PriorState::Snapshot { restored, sources } => {
                 if !self.is_in_same_incarnation(step, restored) {
                     return None;
                 }
                 let last = self.newest_source(sources)?;
-                (Origin::Snapshot(restored), self.indexes[last].clone())
+                (Origin::Snapshot(restored), self.indexes[last])
             }
             PriorState::Unknown => return None,
         };
+        let indexes = self.indexes[step];
+        let neighbors = |last: &u64| {
+            let position = indexes.partition_point(|index| index < last);
+            indexes[position.saturating_sub(1)..].iter().take(2)
+        };
         let (last_applied, index) = last_indexes
             .iter()
-            .flat_map(|last| self.indexes[step].iter().map(|index| (*last, *index)))
+            .flat_map(|last| neighbors(last).map(|index| (*last, *index)))
             .min_by_key(|(last, index)| last.abs_diff(*index))?;
         let is_recorded =
             self.sent.has_index(last_applied + 1) && (index == 1 || self.sent.has_index(index - 1));
@@ -306,13 +294,13 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
             .zip(&self.indexes)
             .enumerate()
             .find_map(|(second, (step, indexes))| {
-                let &[index] = indexes.as_slice() else {
+                let &&[index] = indexes else {
                     return None;
                 };
                 let is_certain = match step.base {
-                    PriorState::Empty => self.is_next_command(0, index),
+                    PriorState::Empty => self.certain_order.is_next(0, index),
                     PriorState::Step(previous) => match self.indexes[previous][..] {
-                        [last] => self.is_next_command(last, index),
+                        [last] => self.certain_order.is_next(last, index),
                         _ => false,
                     },
                     PriorState::Snapshot { .. } | PriorState::Unknown => false,

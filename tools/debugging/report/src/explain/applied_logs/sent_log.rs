@@ -20,6 +20,8 @@ pub(crate) struct SentCopy {
 pub(crate) struct SentLog {
     /// The entries with each command, in chronological order.
     pub(crate) copies: HashMap<u64, Vec<SentCopy>>,
+    /// The indexes of those entries, in ascending order.
+    indexes: HashMap<u64, Vec<u64>>,
     /// `None` stands for an entry without a command.
     commands: HashMap<u64, BTreeSet<Option<u64>>>,
 }
@@ -44,6 +46,12 @@ impl SentLog {
                 }
             }
         }
+        for (digest, copies) in &log.copies {
+            let mut indexes = Vec::from_iter(copies.iter().map(|copy| copy.index));
+            indexes.sort_unstable();
+            indexes.dedup();
+            log.indexes.insert(*digest, indexes);
+        }
         log
     }
 
@@ -53,9 +61,8 @@ impl SentLog {
     }
 
     /// Returns the indexes at which `command` was sent, in ascending order.
-    pub(super) fn indexes_of(&self, command: u64) -> Vec<u64> {
-        let indexes = self.copies_of(command).iter().map(|copy| copy.index);
-        Vec::from_iter(BTreeSet::from_iter(indexes))
+    pub(super) fn indexes_of(&self, command: u64) -> &[u64] {
+        self.indexes.get(&command).map_or(&[], Vec::as_slice)
     }
 
     /// Whether any entry had no command.
@@ -63,9 +70,13 @@ impl SentLog {
         self.commands.values().any(|sent| sent.contains(&None))
     }
 
-    /// Iterates over the commands that were sent at `index`.
-    pub(super) fn commands_at(&self, index: u64) -> impl Iterator<Item = Option<u64>> {
-        self.commands.get(&index).into_iter().flatten().copied()
+    /// Returns the indexes at which a command that satisfies `is_match` was sent, in any order.
+    pub(super) fn find_indexes(&self, is_match: impl Fn(&Option<u64>) -> bool) -> Vec<u64> {
+        let matches = self
+            .commands
+            .iter()
+            .filter(|(_, sent)| sent.iter().any(&is_match));
+        matches.map(|(index, _)| *index).collect()
     }
 
     /// Returns when `command` was first sent, or `None` if no recorded RPC carried it.

@@ -6,12 +6,10 @@ use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::raft_rpc::RpcKind;
 use crate::explain::handling::HandlerRun;
 use crate::explain::service_analysis::ServiceAnalysis;
+use crate::explain::trace::MIN_STUCK_OPERATION_TIME;
 use record::Invocation;
 use std::ops::RangeInclusive;
 use std::time::Duration;
-
-/// How long an operation must have waited to count as stuck. The hunt allows it 5 s.
-const MIN_STUCK_OPERATION_TIME: Duration = Duration::from_secs(4);
 
 pub(super) const SNAPSHOT_CONTENTS_HELP: &str = "a snapshot must hold the values and the duplicate \
     table exactly as of its last index, and restoring it must replace both";

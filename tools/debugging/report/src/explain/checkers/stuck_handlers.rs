@@ -9,6 +9,11 @@ use crate::explain::command_log::Fate;
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Delivery, StartUse};
 
+const REGISTRATION_HELP: &str = "call `start` and register the handler under the service's lock, \
+    and release that lock before the handler waits";
+
+const WAKEUP_HELP: &str = "wake the handler for every kind of command, even for a duplicate";
+
 /// Finds a handler that keeps waiting although its server has applied the request's entry.
 pub(super) fn find_unanswered_applied_request(
     analysis: &ServiceAnalysis<'_, '_>,
@@ -35,11 +40,8 @@ pub(super) fn find_unanswered_applied_request(
         .with_offender(server)
         .with_cause(Citation::of_conversion(applied))
         .with_context(Some(attempt.request.cite_arrival()))
-        .help(
-            "hold the service's lock from the call of `start` until the handler is registered, \
-             because the entry can be applied at once",
-        )
-        .help("wake the handler for every kind of command, even for a duplicate")
+        .help(REGISTRATION_HELP)
+        .help(WAKEUP_HELP)
         .with_layer(Some(Layer::Server));
     Some(diagnosis)
 }
@@ -109,10 +111,8 @@ pub(super) fn find_stuck_handler(analysis: &ServiceAnalysis<'_, '_>) -> Option<D
             "give up when the term changes, or when another command is applied at the handler's \
              index",
         )
-        .help_if(
-            new_term.is_none() && has_caught_up,
-            "register the handler before its entry can be applied, and wake it for duplicates too",
-        )
+        .help_if(new_term.is_none(), REGISTRATION_HELP)
+        .help_if(new_term.is_none() && has_caught_up, WAKEUP_HELP)
         .help_if(
             !has_caught_up,
             "check that Raft sends every committed entry on the apply channel, and that the apply \

@@ -1,5 +1,5 @@
-// Shows the event history (`data.story`), which lists the events that led to the failure, or the
-// rows of an operation's trace. Also moves the view to an event, or to the failure itself.
+// Shows the event history (`data.story`), which has the rows of an operation's trace, and then the
+// events that led to the failure. Also moves the view to an event, or to the failure itself.
 "use strict";
 
 // An event matches a server's start or crash if their times differ by at most this much.
@@ -16,16 +16,26 @@ function showEventHistory() {
   const events = data.story;
   byId("event-history").hidden = events.length === 0;
   const omitted = ` (${pluralize(data.storyLeftOut, "event")} left out)`;
-  byId("event-history-title").textContent =
-    data.trace?.heading ?? `Event history${data.storyLeftOut > 0 ? omitted : ""}`;
+  const title = `Event history${data.storyLeftOut > 0 ? omitted : ""}`;
+  byId("event-history-title").textContent = data.trace?.heading ?? title;
   eventItemCache.length = 0;
-  const notes = (data.trace?.notes ?? []).map((note) => createElement("div", note, "note"));
-  byId("event-list").replaceChildren(data.trace ? createTraceTable() : createEventList(), ...notes);
+  const parts = [];
+  if (data.trace) {
+    const notes = data.trace.notes.map((note) => createElement("div", note, "note"));
+    parts.push(createTraceTable(), ...notes);
+  }
+  const rowCount = data.trace?.rows.length ?? 0;
+  if (events.length > rowCount) {
+    if (data.trace) parts.push(createElement("p", title));
+    parts.push(createEventList(rowCount));
+  }
+  byId("event-list").replaceChildren(...parts);
 }
 
-function createEventList() {
+function createEventList(firstIndex) {
   const list = createElement("ol");
   data.story.forEach((event, index) => {
+    if (index < firstIndex) return;
     const button = createElement("button", `${formatEventTime(event.t)} s  ${event.what}`);
     if (index === data.cause) button.className = "error";
     button.addEventListener("click", () => revealEvent(index));
