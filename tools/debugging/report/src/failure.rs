@@ -150,6 +150,9 @@ pub struct Failure {
     /// check's first deadline. It is not displayed.
     #[serde(default)]
     pub missed_deadline: Option<Duration>,
+    /// How long the check waited after that deadline. It is not displayed.
+    #[serde(default)]
+    pub overtime: Duration,
 }
 
 impl Failure {

@@ -23,6 +23,15 @@ pub fn note_progress() {
     }
 }
 
+/// Returns how much work the simulated threads have done, or 0 on any other thread. The unit is the
+/// cost of waking one thread. Unlike CPU time, the result depends only on the run.
+pub fn work_done() -> u64 {
+    if !is_simulated() {
+        return 0;
+    }
+    with_simulation(|sim| sim.step_count.work_done())
+}
+
 /// Counts a step of the running thread, and calls the hook if that reaches the limit.
 pub(super) fn count_step(me: &Thread, weight: u64) {
     if with_simulation(|sim| sim.step_count.add(me.id, weight, arena::used_bytes())) {

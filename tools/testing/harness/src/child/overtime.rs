@@ -32,5 +32,12 @@ pub fn wait_in_overtime(
     }
     let mut failure = describe_failure();
     failure.missed_deadline = needs_replay.then_some(deadline);
+    failure.overtime = record::elapsed() - deadline;
     watchdog::fail_with(failure)
+}
+
+/// In a replay that fails at a check's first deadline, returns how much longer the first run
+/// waited. Otherwise, returns zero.
+pub fn skipped_overtime() -> Duration {
+    ipc::request().map_or(Duration::ZERO, |request| request.skipped_overtime)
 }

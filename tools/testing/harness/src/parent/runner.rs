@@ -173,6 +173,9 @@ fn simulate_and_record_failure(
         .and_then(|failure| failure.missed_deadline);
     if (lacks_recording && !is_left_to_grader) || missed_deadline.is_some() {
         request.overtime = missed_deadline.map_or(OvertimePolicy::Explain, OvertimePolicy::FailAt);
+        if let Some(failure) = &finished.failure {
+            request.skipped_overtime = failure.overtime;
+        }
         let remaining = limit.saturating_sub(started.elapsed());
         if let Some(recorded) =
             rerun_with_recording(launcher, trust, request, remaining, &mut output)
