@@ -29,7 +29,7 @@ use progress::ProgressTracker;
 use record::{ClusterEvents, CommandStage, SnapshotSave};
 pub(crate) use saved_snapshots::EncodedCommands;
 use saved_snapshots::{is_from_leader, possible_snapshot_rpcs};
-use serde_json::{Value, json};
+use serde::{Serialize, Serializer};
 use server_log::{LogSummary, MAX_LOG_INDEX, SentEntries, ServerLog};
 use std::collections::HashMap;
 use std::time::Duration;
@@ -62,20 +62,21 @@ pub(crate) struct LogChange {
     pub(crate) summary: LogSummary,
 }
 
-impl LogChange {
+impl Serialize for LogChange {
     /// Encodes the change as the array that `page/js/log_table.js` reads.
-    pub(crate) fn to_json(&self) -> Value {
-        json!([
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let row = (
             self.at_micros,
             self.server,
             self.kept_entries,
-            self.new_entries,
+            &self.new_entries,
             self.summary.snapshot_index,
             self.summary.commit_index,
             self.summary.last_applied,
             u8::from(self.summary.may_have_more),
-            u8::from(self.summary.may_have_committed_more)
-        ])
+            u8::from(self.summary.may_have_committed_more),
+        );
+        row.serialize(serializer)
     }
 }
 
@@ -319,6 +320,7 @@ impl<'a> LogReplay<'a> {
 mod tests {
     use super::*;
     use crate::analysis::test_fixtures::recording_from_script;
+    use serde_json::json;
 
     #[test]
     fn delayed_reply_does_not_restore_overwritten_entries() {
@@ -445,11 +447,8 @@ mod tests {
              80 1>2 append 0 6/2 [2] c7 yes",
         );
         let changes = replay_logs(&Analysis::new(&recording), &EncodedCommands::default()).changes;
-        let follower_changes: Vec<Value> = changes
-            .iter()
-            .filter(|change| change.server == 2)
-            .map(LogChange::to_json)
-            .collect();
+        let follower_changes: Vec<&LogChange> =
+            changes.iter().filter(|change| change.server == 2).collect();
         // Entries get their IDs in order of first appearance. IDs 1 to 3 are from term 1, and the
         // others are from term 2.
         let expected = json!([

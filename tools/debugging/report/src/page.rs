@@ -22,6 +22,7 @@ use lanes::{Lane, build_lanes, to_micros};
 use record::{Counterexample, Focus, LogBuffer};
 use rpc_table::RpcTable;
 use script::{HTML_TEMPLATE, PAGE_SCRIPT};
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::ops::Range;
 use std::time::Duration;
@@ -46,20 +47,18 @@ pub(crate) fn render_html(
     let remarks = collect_remarks(analysis, input, log, line_range.len());
     let lines = log.lines.range(line_range).map(|(line, _)| line);
     let lines = lines.filter(|line| input.has_failed || line.at <= analysis.end);
-    // Take the lock only once, so that every RPC in the table has a lane for its sender.
-    let (lanes, rpc_table) = record::with_rpcs(|rpcs, _| {
-        let lanes = build_lanes(analysis, input, lines, rpcs);
+    let rpc_table = record::with_rpcs(|rpcs, _| {
         let mut table = RpcTable::new(rpcs, analysis, focus_time);
         if input.is_for_play() {
             table.add_request_names(rpcs);
         }
-        (lanes, table)
+        table
     });
+    let lanes = build_lanes(analysis, input, lines, &rpc_table.clients);
 
     // Escape "<", because a string that contains "</script>" would end the JSON's script element.
-    let data = report_json(analysis, input, failure, &lanes, &rpc_table, &remarks)
-        .to_string()
-        .replace('<', "\\u003c");
+    let data =
+        report_json(analysis, input, failure, &lanes, &rpc_table, &remarks).replace('<', "\\u003c");
     let title = match input.run {
         Some(run) => format!("{}, seed {}", analysis.test.title, run.seed),
         None => analysis.test.title.clone(),
@@ -134,7 +133,23 @@ fn log_lines_around(log: &LogBuffer, time: Duration) -> Range<usize> {
     start..line_count.min(start + MAX_LOG_LINES)
 }
 
-/// Returns the object that the report's script knows as `data`.
+/// The object that the report's script knows as `data`. Its large parts have fields of their own,
+/// because building a [`Value`] first would triple their cost.
+#[derive(Serialize)]
+struct ReportData<'a> {
+    lanes: &'a [Lane],
+    messages: &'a RpcTable,
+    /// The term and the command of all distinct log entries.
+    entries: &'a [(Option<u64>, &'a str)],
+    /// The changes to each server's log.
+    logs: &'a [LogChange],
+    /// The changes to the leaders' nextIndex and matchIndex.
+    progress: &'a [ProgressChange],
+    #[serde(flatten)]
+    rest: Value,
+}
+
+/// Returns the JSON of the [`ReportData`].
 fn report_json(
     analysis: &Analysis<'_>,
     input: &ReportInput<'_>,
@@ -142,7 +157,7 @@ fn report_json(
     lanes: &[Lane],
     rpc_table: &RpcTable,
     remarks: &[String],
-) -> Value {
+) -> String {
     let simulation = input.run.map(|run| {
         json!({
             "replay": run.replay_command(input.test),
@@ -174,7 +189,7 @@ fn report_json(
         .filter(|_| !input.has_failed)
         .map(|miss| (miss.step, miss.reason))
         .collect();
-    json!({
+    let rest = json!({
         "name": input.test,
         // The user's steps with the leaders that they expect, or null.
         "savedSteps": record::saved_steps(),
@@ -208,16 +223,10 @@ fn report_json(
         "rule": diagnosis.map(|diagnosis| diagnosis.rule),
         // The server that the diagnosis blames, or null.
         "offender": diagnosis.and_then(|diagnosis| diagnosis.offender),
-        "lanes": lanes,
-        // The Raft logs: all distinct entries as [term, command], the changes to each server's
-        // log, and the reasons why parts of the logs are unknown.
-        "entries": logs.entries,
-        "logs": logs.changes.iter().map(LogChange::to_json).collect::<Vec<Value>>(),
+        // The reasons why parts of the logs are unknown.
         "unclear": logs.warnings,
         // The ID of the client operation in each of "entries", or null. Null as a whole in Lab 2.
-        "entryOperations": entry_operations::find_entry_operations(analysis, &logs),
-        // The changes to the leaders' nextIndex and matchIndex.
-        "progress": logs.progress.iter().map(ProgressChange::to_json).collect::<Vec<Value>>(),
+        "entryOperations": entry_operations::find_entry_operations(analysis, input.story, &logs),
         // Whether a snapshot may cover committed entries that "logs" still shows.
         "hasUnclearSnapshots": logs.has_unclear_snapshots,
         // The initial text of the search box.
@@ -225,8 +234,16 @@ fn report_json(
         // Pairs of the ID that a client uses in its requests and the name of its lane.
         "clientIds": client_ids,
         "findings": counterexamples.iter().map(counterexample_json).collect::<Vec<Value>>(),
-        "messages": rpc_table,
-    })
+    });
+    let data = ReportData {
+        lanes,
+        messages: rpc_table,
+        entries: &logs.entries,
+        logs: &logs.changes,
+        progress: &logs.progress,
+        rest,
+    };
+    serde_json::to_string(&data).expect("every key is a string")
 }
 
 fn counterexample_json(counterexample: &Counterexample) -> Value {

@@ -3,9 +3,10 @@
 use super::coverage::{Source, TEST_START};
 use super::decode::{command_hash, command_hash_of_label};
 use super::facts::{Fact, collect_facts};
-use super::raft_rpc::RaftRpc;
+use super::raft_rpc::{RaftRpc, RpcKind};
 use super::recording::Recording;
 use super::roles::{RoleChange, collect_role_changes};
+use super::running_max::RunningMax;
 use super::server_events::{ServerEvent, collect_server_events};
 use super::vec_map::VecMap;
 use record::CommandStage;
@@ -35,6 +36,8 @@ pub struct Analysis<'a> {
     role_changes: OnceCell<Vec<RoleChange>>,
     indexes_match_tests: OnceCell<bool>,
     first_fact_by_term: OnceCell<VecMap<(usize, usize, u64), Fact<'a>>>,
+    highest_terms: OnceCell<Vec<RunningMax<u64>>>,
+    vote_requests: OnceCell<VecMap<u64, Vec<&'a RaftRpc>>>,
 }
 
 impl Deref for Analysis<'_> {
@@ -56,6 +59,8 @@ impl<'a> Analysis<'a> {
             role_changes: OnceCell::new(),
             indexes_match_tests: OnceCell::new(),
             first_fact_by_term: OnceCell::new(),
+            highest_terms: OnceCell::new(),
+            vote_requests: OnceCell::new(),
         }
     }
 
@@ -101,12 +106,43 @@ impl<'a> Analysis<'a> {
     pub(crate) fn first_fact_by_term(&self) -> &VecMap<(usize, usize, u64), Fact<'a>> {
         self.first_fact_by_term.get_or_init(|| {
             let mut first_facts = VecMap::default();
-            for fact in self.facts.iter().filter(|fact| fact.is_certain) {
-                first_facts
-                    .get_or_insert_with((fact.server, fact.incarnation, fact.term), || *fact);
+            // A `VecMap` is fast only if its keys arrive roughly in order.
+            for server in 0..self.servers.count {
+                for fact in &self.facts {
+                    if fact.server == server && fact.is_certain {
+                        first_facts
+                            .get_or_insert_with((server, fact.incarnation, fact.term), || *fact);
+                    }
+                }
             }
             first_facts
         })
+    }
+
+    /// Returns the highest term that any incarnation of `server` had certainly reached by `time`.
+    pub(crate) fn highest_term_by(&self, server: usize, time: Duration) -> Option<u64> {
+        let by_server = self.highest_terms.get_or_init(|| {
+            let mut terms = vec![Vec::new(); self.servers.count];
+            for (_, fact) in self.first_fact_by_term().iter() {
+                terms[fact.server].push((fact.latest, fact.term));
+            }
+            terms.into_iter().map(RunningMax::new).collect()
+        });
+        by_server[server].by(time)
+    }
+
+    /// Returns the RequestVote RPCs of `term`, in the order in which they were sent.
+    pub(crate) fn vote_requests_in(&self, term: u64) -> &[&'a RaftRpc] {
+        let by_term = self.vote_requests.get_or_init(|| {
+            let mut by_term = VecMap::default();
+            for rpc in &self.recording.rpcs {
+                if let (RpcKind::Vote, Some(term)) = (rpc.kind, rpc.term) {
+                    by_term.get_or_insert_with(term, Vec::new).push(rpc);
+                }
+            }
+            by_term
+        });
+        by_term.get(&term).map_or(&[], Vec::as_slice)
     }
 
     /// Whether the log indexes in RPCs are consistent with those that `start` returned to the test.

@@ -22,6 +22,7 @@ pub(crate) mod normalized;
 pub(crate) mod raft_rpc;
 pub(crate) mod recording;
 pub(crate) mod roles;
+pub(crate) mod running_max;
 pub(crate) mod safety;
 pub(crate) mod server_events;
 #[cfg(test)]

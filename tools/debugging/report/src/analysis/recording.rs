@@ -34,6 +34,8 @@ pub struct Recording {
     pub(crate) operations: Vec<HistoryEntry>,
     /// The clients' RPCs, in the order in which they were sent.
     pub(crate) requests: Vec<ClientRequest>,
+    /// For each operation, the number of its recorded retries that are not in `requests`.
+    pub(crate) omitted_request_counts: Vec<usize>,
     /// The actions that were applied to the servers and the network, with their times.
     pub(crate) steps: Steps,
     pub(crate) test: TestInfo,

@@ -5,7 +5,7 @@
 
 use crate::analysis::coverage::Source;
 use crate::analysis::recording::Recording;
-use crate::explain::client_requests::{match_client_requests, tie_start_calls};
+use crate::explain::client_requests::{Repeats, match_client_requests, tie_start_calls};
 use record::Focus;
 use std::time::Duration;
 
@@ -19,7 +19,10 @@ impl Recording {
         let recording = record::with_rpcs(|recorded, _| {
             recorded.keep_repeats();
             let mut recording = Recording::from_recorded(servers, recorded, true);
-            recording.requests = match_client_requests(recorded, &operations);
+            let Repeats { is_omitted, counts } = Repeats::find(recorded, &operations);
+            recording.requests =
+                match_client_requests(recorded, &operations, |number| is_omitted[number]);
+            recording.omitted_request_counts = counts;
             if !recorded.has_all_payloads() {
                 let first_whole = recorded.iter().find(|rpc| rpc.raw_args().is_some());
                 let until = first_whole.map_or(Duration::MAX, |rpc| rpc.sent());

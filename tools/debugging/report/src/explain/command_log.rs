@@ -179,11 +179,16 @@ impl<'a> CommandLog<'a> {
 
     /// Terms never decrease along a log, so the committed entries around `index` can decide too.
     fn fate_at(&self, index: u64, term: u64) -> Fate {
+        match self.committed_terms.get(&index) {
+            Some(committed) if *committed == term => return Fate::Committed,
+            Some(_) => return Fate::Replaced,
+            None => {}
+        }
         let before = self.committed_terms.range(..=index).next_back();
         let after = self.committed_terms.range(index..).next();
         match (before, after) {
             (_, Some((_, later))) if *later == term => Fate::Committed,
-            (Some((other, earlier)), _) if *other == index || *earlier > term => Fate::Replaced,
+            (Some((_, earlier)), _) if *earlier > term => Fate::Replaced,
             _ => Fate::Open,
         }
     }
@@ -235,7 +240,14 @@ fn collect_announced_terms(analysis: &Analysis<'_>) -> BTreeMap<u64, u64> {
 /// Gives each sent entry to one of the calls that passed its command to the leader of its term.
 fn find_entries<'a>(analysis: &Analysis<'a>, sent: &SentLog) -> Vec<Option<LogEntry<'a>>> {
     let calls = Vec::from_iter(analysis.recording.servers.start_calls.iter());
-    let mut entries = Vec::from_iter(calls.iter().map(|call| unsent_entry(analysis, call)));
+    let mut last_accepted = VecMap::default();
+    for rpc in analysis.rpcs.iter().filter(|rpc| rpc.is_accepted()) {
+        *last_accepted.get_or_insert_with((rpc.term, rpc.from), Duration::default) = rpc.sent;
+    }
+    let unsent = calls
+        .iter()
+        .map(|call| unsent_entry(analysis, call, &last_accepted));
+    let mut entries = Vec::from_iter(unsent);
     let elections = analysis.role_changes().iter().filter(|c| c.is_leader());
     let leaders: HashMap<u64, usize> = elections.map(|c| (c.term, c.server)).collect();
     let mut calls_by_digest: HashMap<u64, Vec<usize>> = HashMap::new();
@@ -279,8 +291,12 @@ fn find_entries<'a>(analysis: &Analysis<'a>, sent: &SentLog) -> Vec<Option<LogEn
 }
 
 /// Returns the entry that `call` may have added if no RPC shows one, or `None` if its server was
-/// not the leader.
-fn unsent_entry<'a>(analysis: &Analysis<'_>, call: &'a StartCall) -> Option<LogEntry<'a>> {
+/// not the leader. `last_accepted` says when each `(term, sender)` last sent an accepted request.
+fn unsent_entry<'a>(
+    analysis: &Analysis<'_>,
+    call: &'a StartCall,
+    last_accepted: &VecMap<(Option<u64>, usize), Duration>,
+) -> Option<LogEntry<'a>> {
     let entry = |term| LogEntry {
         call,
         term,
@@ -310,8 +326,6 @@ fn unsent_entry<'a>(analysis: &Analysis<'_>, call: &'a StartCall) -> Option<LogE
     // that kept accepting its requests.
     let mut changes = analysis.role_changes_of(call.server, call.at, soon);
     let term = changes.find(|change| change.is_leader())?.term;
-    let mut later = analysis.rpcs[analysis.rpcs.partition_point(|rpc| rpc.sent <= soon)..].iter();
-    let has_follower =
-        later.any(|rpc| rpc.from == call.server && rpc.term == Some(term) && rpc.is_accepted());
+    let has_follower = last_accepted.get(&(Some(term), call.server)) > Some(&soon);
     (!has_follower).then(|| entry(None))
 }

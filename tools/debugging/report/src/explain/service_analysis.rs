@@ -5,7 +5,12 @@ use super::command_log::CommandLog;
 use super::trace::Trace;
 use crate::analysis::inference::Analysis;
 use std::cell::OnceCell;
+use std::collections::HashMap;
 use std::ops::Deref;
+
+/// The ID of the operation in each entry, by the entry's index and term. It is `None` unless
+/// `start` is known to have been called for exactly one.
+pub(crate) type EntryOperations = HashMap<(Option<u64>, Option<u64>), Option<u64>>;
 
 /// An [`Analysis`] plus what is inferred about the clients and the key/value servers.
 pub(crate) struct ServiceAnalysis<'r, 'a> {
@@ -51,6 +56,23 @@ impl<'r, 'a> ServiceAnalysis<'r, 'a> {
     pub(crate) fn command_log(&self) -> &CommandLog<'a> {
         self.command_log
             .get_or_init(|| CommandLog::new(self.analysis, self.applied_logs()))
+    }
+
+    pub(crate) fn entry_operations(&self) -> EntryOperations {
+        let mut operations = EntryOperations::new();
+        for request in &self.requests {
+            let operation = (!request.is_auxiliary).then(|| self.operations[request.operation].id);
+            let calls = request.start_calls.iter();
+            for entry in calls.filter_map(|number| self.command_log().entries[*number]) {
+                let known = operations
+                    .entry((entry.index, entry.term))
+                    .or_insert(operation);
+                if *known != operation {
+                    *known = None;
+                }
+            }
+        }
+        operations
     }
 
     /// Returns the trace of the operation that went wrong, if the failure concerns one.

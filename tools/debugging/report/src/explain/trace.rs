@@ -3,6 +3,7 @@
 use super::client_requests::{ClientRequest, IdFields, final_request, return_time};
 use super::command_log::{CommandLog, Fate, LogEntry};
 use super::handling::HandlerRun;
+use crate::analysis::coverage::Count;
 use crate::analysis::inference::Analysis;
 use record::{HistoryEntry, OpKind, ServiceEvent};
 use std::collections::HashSet;
@@ -41,6 +42,8 @@ pub(crate) enum WriteFault {
 pub(crate) struct OperationTrace<'a> {
     pub(crate) operation: &'a HistoryEntry,
     pub(crate) attempts: Vec<Attempt<'a>>,
+    /// The number of further retries, which were too many to read.
+    pub(crate) omitted_count: usize,
     /// Whether the operation has no entries other than those of `attempts`.
     pub(crate) has_all_entries: bool,
 }
@@ -105,6 +108,14 @@ impl<'a> Trace<'a> {
 }
 
 impl<'a> OperationTrace<'a> {
+    /// Returns how often something happened, if `attempts` show it `seen` times.
+    pub(crate) fn count(&self, seen: usize) -> Count {
+        match self.omitted_count {
+            0 => Count::Exactly(seen),
+            _ => Count::AtLeast(seen),
+        }
+    }
+
     /// Iterates over the entries that hold the operation.
     pub(crate) fn entries(&self) -> impl Iterator<Item = &LogEntry<'a>> {
         let attempts = self.attempts.iter().filter(|one| !one.request.is_auxiliary);

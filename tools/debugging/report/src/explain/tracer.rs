@@ -9,7 +9,6 @@ use super::service_analysis::ServiceAnalysis;
 use super::trace::{Attempt, Delivery, MIN_STUCK_OPERATION_TIME, OperationTrace, StartUse, Trace};
 use crate::analysis::coverage::{Source, TEST_START};
 use record::{Focus, ServiceEvent};
-use std::collections::HashSet;
 use std::time::Duration;
 
 impl<'a> Trace<'a> {
@@ -81,9 +80,11 @@ pub(super) fn trace_operation<'a>(
     };
 
     let mut attempts = Vec::new();
-    let mut tied_calls = HashSet::new();
+    let mut is_tied = vec![false; log.entries.len()];
     for request in &recording.requests {
-        tied_calls.extend(request.start_calls.iter().copied());
+        for number in &request.start_calls {
+            is_tied[*number] = true;
+        }
         if request.operation != position {
             continue;
         }
@@ -100,7 +101,7 @@ pub(super) fn trace_operation<'a>(
         });
     }
     let has_untied_entry = log.entries.iter().enumerate().any(|(number, entry)| {
-        entry.is_some_and(|e| e.call.at >= operation.call.at) && !tied_calls.contains(&number)
+        entry.is_some_and(|e| e.call.at >= operation.call.at) && !is_tied[number]
     });
     let is_known = |attempt: &Attempt<'_>| attempt.start != StartUse::Unknown;
     OperationTrace {
@@ -110,6 +111,11 @@ pub(super) fn trace_operation<'a>(
             && !has_untied_entry
             && attempts.iter().all(is_known),
         attempts,
+        omitted_count: recording
+            .omitted_request_counts
+            .get(position)
+            .copied()
+            .unwrap_or(0),
     }
 }
 

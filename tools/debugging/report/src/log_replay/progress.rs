@@ -1,7 +1,7 @@
 //! A leader's `nextIndex` and `matchIndex` for each follower, as far as its RPCs show them.
 
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
-use serde_json::{Value, json};
+use serde::{Serialize, Serializer};
 use std::collections::HashMap;
 use std::time::Duration;
 
@@ -30,17 +30,18 @@ struct Link {
     follower: usize,
 }
 
-impl ProgressChange {
+impl Serialize for ProgressChange {
     /// Encodes the change as the array that `page/js/cluster_logs.js` reads.
-    pub(crate) fn to_json(&self) -> Value {
-        json!([
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let row = (
             self.at.as_micros() as u64,
             self.link.term,
             self.link.leader,
             self.link.follower,
             self.progress.next_index,
-            self.progress.match_index
-        ])
+            self.progress.match_index,
+        );
+        row.serialize(serializer)
     }
 }
 

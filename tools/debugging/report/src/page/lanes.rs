@@ -7,9 +7,9 @@ use crate::analysis::inference::Analysis;
 use crate::explain::client_requests;
 use crate::report_input::ReportInput;
 use lines::{LogLine, LogSource};
-use record::{CommandStage, Focus, NetworkFaults, OpKind, RecordedRpcs};
+use record::{CommandStage, Focus, NetworkFaults, OpKind};
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A row of the timeline.
@@ -187,7 +187,7 @@ pub(super) fn build_lanes<'a>(
     analysis: &Analysis<'_>,
     input: &ReportInput<'_>,
     log_lines: impl Iterator<Item = &'a LogLine>,
-    rpcs: &RecordedRpcs,
+    rpc_clients: &[String],
 ) -> Vec<Lane> {
     let server_count = analysis.servers.count;
     let mut lanes: BTreeMap<LaneKey, Vec<Item>> = BTreeMap::new();
@@ -200,10 +200,6 @@ pub(super) fn build_lanes<'a>(
             network_items(analysis),
         );
     }
-    let rpc_clients: BTreeSet<&str> = rpcs
-        .iter()
-        .filter_map(|rpc| rpc.sender.client_name())
-        .collect();
     if !rpc_clients.is_empty() || !analysis.rpcs.is_empty() {
         add_items(LaneKey::new(LaneKind::Messages, "messages"), Vec::new());
     }
@@ -211,8 +207,8 @@ pub(super) fn build_lanes<'a>(
     for client in rpc_clients {
         add_items(LaneKey::new(LaneKind::Client, client), Vec::new());
     }
-    for (client, item) in operation_items(analysis) {
-        add_items(LaneKey::new(LaneKind::Client, client), vec![item]);
+    for (client, items) in operation_items(analysis) {
+        add_items(LaneKey::new(LaneKind::Client, client), items);
     }
     for server in 0..server_count {
         add_items(LaneKey::for_server(server), server_items(analysis, server));
@@ -259,13 +255,13 @@ fn failure_item_lane(analysis: &Analysis<'_>) -> Option<LaneKey> {
     }
 }
 
-/// Returns an item for each client operation, paired with the name of its client.
-fn operation_items<'a>(analysis: &'a Analysis<'_>) -> Vec<(&'a str, Item)> {
+/// Returns an item for each client operation, grouped by the name of its client.
+fn operation_items<'a>(analysis: &'a Analysis<'_>) -> BTreeMap<&'a str, Vec<Item>> {
     let mut requests_by_operation = vec![Vec::new(); analysis.operations.len()];
     for request in &analysis.requests {
         requests_by_operation[request.operation].push(request);
     }
-    let mut items = Vec::new();
+    let mut items: BTreeMap<&str, Vec<Item>> = BTreeMap::new();
     for (operation, requests) in analysis.operations.iter().zip(requests_by_operation) {
         let pending = operation.ret.is_none();
         let (result, end) = operation
@@ -287,7 +283,7 @@ fn operation_items<'a>(analysis: &'a Analysis<'_>) -> Vec<(&'a str, Item)> {
         };
         let call = &operation.call;
         let item = Item::new(call.at, call.what.to_string(), kind).ending_at(end);
-        items.push((call.who.as_str(), item));
+        items.entry(&call.who).or_default().push(item);
     }
     items
 }

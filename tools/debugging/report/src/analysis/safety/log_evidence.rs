@@ -8,6 +8,7 @@ use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::{AdvertisedLog, Analysis};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::running_max::RunningMax;
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
 use crate::analysis::vec_map::VecMap;
 use record::CommandEvent;
@@ -62,19 +63,20 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
         proved_before: Duration,
         until: Duration,
     ) -> Option<RequiredEntry<'a>> {
+        let newest_term = self.log_evidence().overwriting_terms.by(until).unwrap_or(0);
         let matched_by_term = self
             .log_evidence()
             .matched
             .range((server, 0)..=(server, max_term));
         for (_, prefixes) in matched_by_term.rev().take(MAX_TERMS_SEARCHED) {
-            for &proof in prefixes.iter().rev() {
+            let earlier_count = prefixes.partition_point(|proof| proof.at < proved_before);
+            for &proof in prefixes[..earlier_count].iter().rev() {
                 let survives_restarts = proof.incarnation == incarnation
                     || (proof.incarnation < incarnation && proof.kind.is_persisted());
                 if survives_restarts
-                    && proof.at < proved_before
                     && let Some(entry) = self.last_entry_proved_by(proof)
                     && self
-                        .earliest_possible_overwrite(server, &entry)
+                        .earliest_overwrite_up_to(server, &entry, newest_term)
                         .is_none_or(|overwritten| until < overwritten)
                 {
                     return Some(entry);
@@ -117,12 +119,22 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
         server: usize,
         entry: &RequiredEntry<'_>,
     ) -> Option<Duration> {
+        self.earliest_overwrite_up_to(server, entry, u64::MAX)
+    }
+
+    /// Like [`Self::earliest_possible_overwrite`], for the leaders up to `max_term`.
+    fn earliest_overwrite_up_to(
+        &self,
+        server: usize,
+        entry: &RequiredEntry<'_>,
+        max_term: u64,
+    ) -> Option<Duration> {
         // All entries of a term come from one leader, so a log with a later one has this one too.
         let has_same_entry = |log: &AdvertisedLog<'_>| {
             let next_known = log.range(entry.index..).next();
             next_known.is_some_and(|(_, advertised)| advertised.term == entry.term)
         };
-        let later_terms = (server, entry.proof.rpc.term? + 1)..=(server, u64::MAX);
+        let later_terms = (server, entry.proof.rpc.term? + 1)..=(server, max_term);
         self.log_evidence()
             .overwrites
             .range(later_terms)
@@ -194,6 +206,8 @@ pub(super) struct LogEvidence<'a> {
     matched: VecMap<(usize, u64), Vec<MatchedPrefix<'a>>>,
     /// The possible overwrite for each `(server, leader's term)`.
     overwrites: VecMap<(usize, u64), PossibleOverwrite>,
+    /// The terms of those overwrites, each from the time at which it became possible.
+    overwriting_terms: RunningMax<u64>,
     /// For each term, the highest index that each follower may have accepted from the leader.
     max_replicated: VecMap<u64, Vec<u64>>,
     /// For each term, an upper bound for the leader's `matchIndex` of each follower.
@@ -258,6 +272,9 @@ impl<'a> LogEvidence<'a> {
                 evidence.premature_commit = evidence.check_commit(analysis, event);
             }
         }
+        let overwrites = evidence.overwrites.iter();
+        let terms = overwrites.map(|((_, term), overwrite)| (overwrite.since, *term));
+        evidence.overwriting_terms = RunningMax::new(terms.collect());
         evidence
     }
 
@@ -468,6 +485,15 @@ impl<'a> LogEvidence<'a> {
         let (index, cause) = match kind {
             ServerEventKind::SentRequest(rpc) if rpc.is_from_leader() => {
                 let index = rpc.commit.filter(|index| *index > 0)?;
+                // Any term will do for a leader, and the newest is the most likely.
+                if self
+                    .max_committed
+                    .iter()
+                    .rev()
+                    .any(|(_, last)| *last >= index)
+                {
+                    return None;
+                }
                 (index, rpc.cite_request().with_index(index))
             }
             ServerEventKind::Command(command) if command.is_applied() => {
@@ -487,8 +513,7 @@ impl<'a> LogEvidence<'a> {
 
         // The entry may be committed. A leader of `commit_term` or later has the right entry, but a
         // follower has it for sure only if it matched its log against such a leader up to `index`.
-        let is_apply = matches!(kind, ServerEventKind::Command(_));
-        if !is_apply || self.max_leader_term[server] >= commit_term {
+        if self.max_leader_term[server] >= commit_term {
             return None;
         }
         let replicated = self

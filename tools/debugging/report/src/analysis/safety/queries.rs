@@ -12,6 +12,9 @@ impl<'a> Analysis<'a> {
     /// the request arrived.
     pub(crate) fn proof_of_newer_receiver_term(&self, rpc: &RaftRpc) -> Option<&Fact<'a>> {
         let incarnation = rpc.receiver_incarnation?;
+        if self.highest_term_by(rpc.to, rpc.arrived?) <= rpc.term {
+            return None;
+        }
         let newer_terms = (rpc.to, incarnation, rpc.term? + 1)..=(rpc.to, incarnation, u64::MAX);
         self.first_fact_by_term()
             .range(newer_terms)

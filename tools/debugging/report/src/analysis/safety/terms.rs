@@ -30,6 +30,7 @@ pub(super) fn find_term_regression(analysis: &Analysis<'_>) -> Option<Diagnosis>
             *highest_term = fact.term;
         }
     }
+    suspects.retain(|fact| analysis.highest_term_by(fact.server, fact.earliest) > Some(fact.term));
     if suspects.is_empty() {
         return None;
     }
@@ -114,7 +115,7 @@ fn first_leader_facts<'f, 'a>(analysis: &'f Analysis<'a>) -> impl Iterator<Item 
         .facts
         .iter()
         .filter(|fact| fact.role == Role::Leader && fact.is_certain)
-        .filter(move |fact| seen.insert((fact.server, fact.term)))
+        .filter(move |fact| seen.insert((fact.term, fact.server)))
 }
 
 /// Iterates over the RequestVote RPCs that a leader sent for its term.
@@ -122,11 +123,9 @@ fn vote_requests<'f>(
     analysis: &'f Analysis<'_>,
     leader: &'f Fact<'_>,
 ) -> impl Iterator<Item = &'f RaftRpc> {
-    analysis.rpcs.iter().filter(|rpc| {
-        rpc.kind == RpcKind::Vote
-            && rpc.from == leader.server
-            && rpc.sender_incarnation == Some(leader.incarnation)
-            && rpc.term == Some(leader.term)
+    let requests = analysis.vote_requests_in(leader.term).iter().copied();
+    requests.filter(|rpc| {
+        rpc.from == leader.server && rpc.sender_incarnation == Some(leader.incarnation)
     })
 }
 
@@ -209,14 +208,14 @@ fn collect_cast_votes<'a>(analysis: &'a Analysis<'_>) -> Vec<CastVote<'a>> {
 pub(super) fn find_double_vote(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let votes = collect_cast_votes(analysis);
     let leaders = LazyCell::new(|| LeadersByTerm::new(analysis));
-    // Each server's first vote for each candidate, by voter and term.
-    let mut earlier_votes: VecMap<(usize, u64), Vec<&CastVote<'_>>> = VecMap::default();
+    // Each server's first vote for each candidate, by term and voter.
+    let mut earlier_votes: VecMap<(u64, usize), Vec<&CastVote<'_>>> = VecMap::default();
     let mut double_votes = Vec::new();
     for second in &votes {
         let Some(term) = second.request.term else {
             continue;
         };
-        let earlier = earlier_votes.get_or_insert_with((second.voter, term), Vec::new);
+        let earlier = earlier_votes.get_or_insert_with((term, second.voter), Vec::new);
         let candidate = second.request.from;
         if earlier.iter().any(|vote| vote.request.from == candidate) {
             continue;
@@ -274,15 +273,15 @@ fn diagnose_double_vote(
 /// Finds a server that acted as the leader without votes from a majority.
 pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let rpcs = analysis.complete_raft_rpcs()?;
-    let all_vote_requests = || rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Vote);
+    let mut all_vote_requests = rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Vote);
     // If no vote seems to have been granted, the field for it was probably not recognized.
-    if !all_vote_requests().any(|rpc| rpc.is_granted == Some(true)) {
+    if !all_vote_requests.any(|rpc| rpc.is_granted == Some(true)) {
         return None;
     }
     let is_unelected = |leader: &&Fact<'_>| {
         // Nothing can be proved about a term that appears only in `get_state()`.
         let is_known_term =
-            leader.source.is_some() || all_vote_requests().any(|rpc| rpc.term == Some(leader.term));
+            leader.source.is_some() || !analysis.vote_requests_in(leader.term).is_empty();
         is_known_term && !analysis.is_majority(possible_voters(analysis, leader).len() + 1)
     };
     let leaders = LazyCell::new(|| LeadersByTerm::new(analysis));

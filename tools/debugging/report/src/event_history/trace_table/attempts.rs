@@ -2,6 +2,7 @@
 
 use super::{Row, TEXT_END_CHARS, threads};
 use crate::analysis::citation::CitableRpc;
+use crate::analysis::coverage::Count;
 use crate::analysis::facts::Role;
 use crate::analysis::text::format_seconds;
 use crate::event_history::event::{Anchor, Event};
@@ -76,7 +77,7 @@ pub(super) fn describe_operation(
             format_id_fields(&common_id)
         ),
     };
-    let mut rows = vec![clerk_row(traced, traced.operation.call.at, called)];
+    let mut rows = vec![call_row(traced, called, 0)];
 
     let last = traced
         .final_attempt()
@@ -88,7 +89,11 @@ pub(super) fn describe_operation(
     let mut singles = BTreeSet::from_iter(singles.map(|attempt| attempt.request.number));
     singles.extend(cited);
     for group in group_attempts(analysis, &traced.attempts, &singles, &common_id) {
-        rows.push(describe_group(analysis, &group));
+        rows.push(describe_group(
+            analysis,
+            &group,
+            traced.count(group.attempts.len()),
+        ));
         if let ([attempt], 1..) = (&group.attempts[..], entry_count) {
             rows.extend(describe_role_change(analysis, attempt));
         }
@@ -105,7 +110,7 @@ pub(super) fn describe_operation(
 pub(super) fn describe_briefly(
     analysis: &ServiceAnalysis<'_, '_>,
     traced: &OperationTrace<'_>,
-    mut called: String,
+    called: String,
     cited: &[usize],
 ) -> Vec<Row> {
     let last = traced
@@ -117,16 +122,11 @@ pub(super) fn describe_briefly(
     let mut shown = Vec::from_iter(&traced.attempts);
     shown.retain(|attempt| numbers.contains(&attempt.request.number));
 
-    let omitted_count = traced.attempts.len() - shown.len();
-    match omitted_count {
-        0 => {}
-        1 => called += "; 1 request left out",
-        count => called += &format!("; {count} requests left out"),
-    }
-    let mut rows = vec![Row {
-        omitted_count,
-        ..clerk_row(traced, traced.operation.call.at, called)
-    }];
+    let mut rows = vec![call_row(
+        traced,
+        called,
+        traced.attempts.len() - shown.len(),
+    )];
     for attempt in shown {
         let id = attempt.request.id_fields.clone().unwrap_or_default();
         rows.push(describe_attempt(analysis, attempt, &id));
@@ -145,13 +145,27 @@ pub(super) fn describe_attempt(
 ) -> Row {
     let attempts = std::slice::from_ref(attempt);
     let groups = group_attempts(analysis, attempts, &BTreeSet::new(), common_id);
-    describe_group(analysis, &groups[0])
+    describe_group(analysis, &groups[0], Count::Exactly(1))
 }
 
 fn describe_return(traced: &OperationTrace<'_>) -> String {
     match traced.operation.returned_value() {
         Some(value) => format!("returned {}", shorten(value, TEXT_END_CHARS)),
         None => "returned".to_string(),
+    }
+}
+
+/// Returns the row for the call of an operation, `unlisted_count` of whose attempts have no row.
+fn call_row(traced: &OperationTrace<'_>, mut called: String, unlisted_count: usize) -> Row {
+    let omitted_count = unlisted_count + traced.omitted_count;
+    match omitted_count {
+        0 => {}
+        1 => called += "; 1 request left out",
+        count => called += &format!("; {count} requests left out"),
+    }
+    Row {
+        omitted_count,
+        ..clerk_row(traced, traced.operation.call.at, called)
     }
 }
 
@@ -280,8 +294,8 @@ fn locate_handlers(requests: &[&ClientRequest]) -> Option<String> {
         .then_some(first)
 }
 
-/// Returns the row for attempts that are alike. It has the time of the first.
-fn describe_group(analysis: &ServiceAnalysis<'_, '_>, group: &Group<'_, '_>) -> Row {
+/// Returns the row for `count` attempts that are alike. It has the time of the first.
+fn describe_group(analysis: &ServiceAnalysis<'_, '_>, group: &Group<'_, '_>, count: Count) -> Row {
     let attempts = &group.attempts;
     let first = attempts[0];
     let request = first.request;
@@ -296,7 +310,7 @@ fn describe_group(analysis: &ServiceAnalysis<'_, '_>, group: &Group<'_, '_>) -> 
         text = text.replace(NO_REPLY, &format!("still waits at {place}"));
     }
     if requests.len() > 1 {
-        text = format!("{}x {text}", requests.len());
+        text = format!("{count}x {text}");
     }
     if let Some(last) = requests.iter().map(time).max()
         && last > time(&request) + MAX_BURST_TIME

@@ -70,7 +70,7 @@ pub(super) fn describe_log(
     let mut notes = Vec::from_iter(trace.pending().and_then(describe_last_request));
     notes.extend(entries.iter().map(describe));
     if !unlisted.is_empty() {
-        notes.push(summarize_entries(analysis, &unlisted));
+        notes.push(summarize_entries(analysis, subject, &unlisted));
     }
     if trace.witness.is_some() {
         notes.extend(describe_writes_between_copies(analysis, subject));
@@ -81,6 +81,8 @@ pub(super) fn describe_log(
         ));
     } else if subject.attempts.is_empty() {
         // The row of the call says that there was no request.
+    } else if !subject.has_all_entries && subject.omitted_count > 0 {
+        notes.push("the requests that were left out may have added entries".to_string());
     } else if !subject.has_all_entries {
         notes.push(format!(
             "{name} may have entries that the lab could not tie to a request"
@@ -247,7 +249,11 @@ fn describe_deliveries(
 }
 
 /// Lists the indexes of `entries` by their fates, or their number if there are many.
-fn summarize_entries(analysis: &ServiceAnalysis<'_, '_>, entries: &[&LogEntry<'_>]) -> String {
+fn summarize_entries(
+    analysis: &ServiceAnalysis<'_, '_>,
+    subject: &OperationTrace<'_>,
+    entries: &[&LogEntry<'_>],
+) -> String {
     let mut clauses = Vec::new();
     for (fate, word) in [
         (Fate::Committed, "committed"),
@@ -261,7 +267,7 @@ fn summarize_entries(analysis: &ServiceAnalysis<'_, '_>, entries: &[&LogEntry<'_
             [] => {}
             [Some(index)] => clauses.push(format!("index {index} {word}")),
             [Some(one), Some(other)] => clauses.push(format!("indexes {one} and {other} {word}")),
-            ref many => clauses.push(format!("{} {word}", many.len())),
+            ref many => clauses.push(format!("{} {word}", subject.count(many.len()))),
         }
     }
     format!("its other entries: {}", clauses.join("; "))

@@ -21,6 +21,7 @@ impl TraceTable {
         let mut request_count = 0;
         let mut missing_count = 0;
         for traced in trace.operations() {
+            missing_count += traced.omitted_count;
             let id = traced.operation.id;
             let common_id = traced.common_id();
             let mut attempts = traced.attempts.iter().peekable();

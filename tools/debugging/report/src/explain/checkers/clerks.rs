@@ -15,6 +15,8 @@ use std::collections::{BTreeSet, HashSet};
 
 /// Finds an operation that went wrong because it had the same request ID as an earlier one.
 pub(super) fn find_reused_request_id(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
+    // Both findings need a wrong result.
+    analysis.trace().filter(|trace| trace.pending().is_none())?;
     let ids = RequestIds::new(&analysis.requests, &analysis.operations);
     let (original, reuse) =
         find_write_with_old_id(analysis, &ids).or_else(|| find_get_with_old_id(analysis, &ids))?;
@@ -204,6 +206,7 @@ pub(super) fn find_clerk_never_trying_leader(
         .iter()
         .filter(|request| request.has_reply)
         .count();
+    let reply_count = pending.count(reply_count);
 
     let summary = "leader never tried. A clerk kept retrying the same servers.";
     let rule = "a clerk tries another server after a timeout or a wrong-leader reply \
@@ -214,7 +217,7 @@ pub(super) fn find_clerk_never_trying_leader(
         .note(format!(
             "it sent {} such requests, none to leader {leader}, and got {reply_count} \
                      replies",
-            futile_requests.len()
+            pending.count(futile_requests.len())
         ))
         .help(
             "move on to the next server after every failed attempt, even if this one \

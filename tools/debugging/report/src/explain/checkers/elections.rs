@@ -8,7 +8,9 @@ use crate::analysis::coverage::{Count, Source};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::running_max::RunningMax;
 use crate::analysis::text::format_time;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -95,6 +97,21 @@ pub(super) fn last_request_in_term(analysis: &Analysis<'_>, request: &RaftRpc) -
 
 /// Finds a candidate that keeps requesting votes without incrementing its term.
 pub(super) fn find_candidate_stuck_in_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
+    let mut leader_arrivals = Vec::new();
+    // When each server first got a reply from each other server in each term.
+    let mut first_replies = BTreeMap::new();
+    for rpc in &analysis.rpcs {
+        if let (true, Some(at)) = (rpc.is_from_leader(), rpc.arrived) {
+            leader_arrivals.push((at, at));
+        }
+        if rpc.has_reply {
+            let first = first_replies
+                .entry((rpc.term, rpc.from, rpc.to))
+                .or_insert(rpc.ended);
+            *first = rpc.ended.min(*first);
+        }
+    }
+    let last_leader_arrival = RunningMax::new(leader_arrivals);
     let mut requests_by_election: BTreeMap<(usize, u64), Vec<&RaftRpc>> = BTreeMap::new();
     for rpc in &analysis.rpcs {
         let (RpcKind::Vote, Some(_), Some(term)) = (rpc.kind, rpc.sender_incarnation, rpc.term)
@@ -109,25 +126,16 @@ pub(super) fn find_candidate_stuck_in_term(analysis: &Analysis<'_>) -> Option<Di
             continue;
         }
         // While there is a leader, these requests may really be a form of Pre-Vote.
-        let has_leader = analysis.rpcs.iter().any(|other| {
-            other.is_from_leader()
-                && other
-                    .arrived
-                    .is_some_and(|arrived| (first.sent..=rpc.sent).contains(&arrived))
-        });
+        let has_leader = last_leader_arrival.by(rpc.sent) >= Some(first.sent);
         if has_leader || !analysis.covers(Source::Entries, first.sent) {
             continue;
         }
         // A candidate may stay in its term until it has heard from a majority.
         let reply_deadline = rpc.sent - MIN_STUCK_CANDIDATE_TIME;
-        let responders: BTreeSet<usize> = analysis
-            .rpcs
-            .iter()
-            .filter(|other| other.from == candidate && other.term == rpc.term)
-            .filter(|other| other.has_reply && other.ended <= Some(reply_deadline))
-            .map(|other| other.to)
-            .collect();
-        if !analysis.is_majority(responders.len() + 1) {
+        let responders = first_replies
+            .range((rpc.term, candidate, 0)..=(rpc.term, candidate, usize::MAX))
+            .filter(|(_, ended)| **ended <= Some(reply_deadline));
+        if !analysis.is_majority(responders.count() + 1) {
             continue;
         }
         let summary = format!(
@@ -320,7 +328,9 @@ pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option
         .into_values()
         .collect();
     wins.sort_by_key(|win| win.ended);
-    wins.retain(|win| win.term > last_leader_term && had_time_to_lead(analysis, win));
+    wins.retain(|win| win.term > last_leader_term);
+    let seen_terms = LazyCell::new(|| collect_seen_terms(analysis));
+    wins.retain(|win| had_time_to_lead(analysis, win, &seen_terms[win.from]));
     // Start at a reply that has a term, so that the diagnosis can show whether that term is stale.
     let first_with_term = wins
         .iter()
@@ -363,21 +373,28 @@ pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option
     ))
 }
 
+/// Returns, for each server, the terms in the RPCs that it sent or received.
+fn collect_seen_terms(analysis: &Analysis<'_>) -> Vec<RunningMax<u64>> {
+    let mut terms = vec![Vec::new(); analysis.servers.count];
+    for rpc in &analysis.rpcs {
+        if let Some(term) = rpc.term.max(rpc.reply_term) {
+            terms[rpc.from].push((rpc.sent, term));
+            terms[rpc.to].extend(rpc.arrived.map(|at| (at, term)));
+        }
+    }
+    terms.into_iter().map(RunningMax::new).collect()
+}
+
 /// Whether the candidate that won with the vote in `win` neither crashed nor saw a newer term
 /// before its first heartbeat was due.
-fn had_time_to_lead(analysis: &Analysis<'_>, win: &RaftRpc) -> bool {
+fn had_time_to_lead(analysis: &Analysis<'_>, win: &RaftRpc, seen_terms: &RunningMax<u64>) -> bool {
     let Some(won_at) = win.ended else {
         return false;
     };
     let winner = win.from;
     let deadline = won_at + MAX_HEARTBEAT_INTERVAL;
-    let shows_newer_term = |rpc: &RaftRpc| {
-        let involves_winner = (rpc.from == winner && rpc.sent <= deadline)
-            || (rpc.to == winner && rpc.has_arrived_by(deadline));
-        involves_winner && rpc.term.max(rpc.reply_term) > win.term
-    };
     analysis.incarnations.running_at(winner, deadline) == win.sender_incarnation
-        && !analysis.rpcs.iter().any(shows_newer_term)
+        && seen_terms.by(deadline) <= win.term
 }
 
 /// The term and index of a log's last entry. The derived order is the paper's "more up-to-date".
@@ -391,6 +408,7 @@ struct LogEnd {
 pub(super) fn find_wrongly_denied_votes(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let rpcs = analysis.complete_rpcs()?;
     let possible_wins = find_election_wins(analysis, |rpc| rpc.is_granted != Some(false));
+    let mut histories = BTreeMap::new();
     // For each voter, one unjustified denial per term.
     let mut denials_by_voter: BTreeMap<usize, Vec<&RaftRpc>> = BTreeMap::new();
     for rpc in rpcs {
@@ -404,12 +422,15 @@ pub(super) fn find_wrongly_denied_votes(analysis: &Analysis<'_>) -> Option<Diagn
             term: rpc.index_term.rank(),
             index: rpc.index,
         };
-        let voter_log = most_up_to_date_possible_log(analysis, &possible_wins, rpc.to, answered);
+        let voter = histories
+            .entry(rpc.to)
+            .or_insert_with(|| VoterHistory::new(analysis, &possible_wins, rpc.to));
+        let voter_log = voter.most_up_to_date_possible_log(answered);
         let denials = denials_by_voter.entry(rpc.to).or_default();
         if candidate_log < voter_log
             || denials.last().is_some_and(|last| last.term == rpc.term)
-            || may_have_voted(analysis, rpc.to, rpc.term)
-            || had_recent_leader(analysis, rpc.to, arrived, answered)
+            || voter.possible_vote_terms.contains(&rpc.term)
+            || voter.had_recent_leader(arrived, answered)
         {
             continue;
         }
@@ -426,72 +447,78 @@ pub(super) fn find_wrongly_denied_votes(analysis: &Analysis<'_>) -> Option<Diagn
     None
 }
 
-/// Iterates over the leader requests that `server` had sent, or that were sent to it, by `time`.
-fn leader_requests_involving<'a>(
-    analysis: &'a Analysis<'_>,
-    server: usize,
-    time: Duration,
-) -> impl Iterator<Item = &'a RaftRpc> {
-    analysis.rpcs.iter().filter(move |rpc| {
-        rpc.is_from_leader() && rpc.sent <= time && (rpc.from == server || rpc.to == server)
-    })
+/// The reasons that one server may have had to deny its vote.
+struct VoterHistory {
+    possible_logs: RunningMax<LogEnd>,
+    /// When the server sent a request as the leader, or a leader sent one that reached it.
+    leader_contacts: RunningMax<Duration>,
+    /// The terms in which the server requested votes, or may have granted its vote.
+    possible_vote_terms: BTreeSet<Option<u64>>,
 }
 
-/// Returns an upper bound for how up to date the log of `server` can be at `time`.
-fn most_up_to_date_possible_log(
-    analysis: &Analysis<'_>,
-    possible_wins: &ElectionWins<'_>,
-    server: usize,
-    time: Duration,
-) -> LogEnd {
-    // A leader may have any number of entries that it never sent.
-    let leader_log = |term| LogEnd {
-        term,
-        index: Some(u64::MAX),
-    };
-    let may_change_log = |rpc: &&RaftRpc| rpc.from == server || rpc.may_carry_entries();
-    let requests = leader_requests_involving(analysis, server, time).filter(may_change_log);
-    let from_requests = requests.map(|rpc| {
-        if rpc.from == server {
-            leader_log(rpc.term)
-        } else {
-            LogEnd {
-                term: rpc.max_last_term(),
-                index: Some(rpc.last_index().unwrap_or(u64::MAX)),
+impl VoterHistory {
+    fn new(
+        analysis: &Analysis<'_>,
+        possible_wins: &ElectionWins<'_>,
+        server: usize,
+    ) -> VoterHistory {
+        // A leader may have any number of entries that it never sent.
+        let leader_log = |term| LogEnd {
+            term,
+            index: Some(u64::MAX),
+        };
+        let mut logs = Vec::new();
+        let mut contacts = Vec::new();
+        let mut possible_vote_terms = BTreeSet::new();
+        for rpc in analysis
+            .rpcs
+            .iter()
+            .filter(|rpc| rpc.from == server || rpc.to == server)
+        {
+            let is_own = rpc.from == server;
+            if rpc.kind == RpcKind::Vote && (is_own || rpc.is_granted != Some(false)) {
+                possible_vote_terms.insert(rpc.term);
+            }
+            if !rpc.is_from_leader() {
+                continue;
+            }
+            if is_own || rpc.arrived.is_some() {
+                contacts.push((rpc.sent, rpc.sent));
+            }
+            if is_own {
+                logs.push((rpc.sent, leader_log(rpc.term)));
+            } else if rpc.may_carry_entries() {
+                let term = rpc.max_last_term();
+                let index = Some(rpc.last_index().unwrap_or(u64::MAX));
+                logs.push((rpc.sent, LogEnd { term, index }));
             }
         }
-    });
-    // The server may also have won an election and appended entries without sending anything.
-    let from_wins = possible_wins
-        .values()
-        .filter(|win| win.from == server && win.ended <= Some(time))
-        .map(|win| leader_log(win.term));
-    let empty_log = LogEnd {
-        term: Some(0),
-        index: Some(0),
-    };
-    from_requests.chain(from_wins).max().unwrap_or(empty_log)
-}
+        // The server may also have won an election and appended entries without sending anything.
+        for win in possible_wins.values().filter(|win| win.from == server) {
+            logs.push((win.ended.unwrap_or_default(), leader_log(win.term)));
+        }
+        VoterHistory {
+            possible_logs: RunningMax::new(logs),
+            leader_contacts: RunningMax::new(contacts),
+            possible_vote_terms,
+        }
+    }
 
-/// Whether `server` requested votes in `term`, or may have granted its vote in that term.
-fn may_have_voted(analysis: &Analysis<'_>, server: usize, term: Option<u64>) -> bool {
-    analysis.rpcs.iter().any(|rpc| {
-        let may_be_granted = rpc.to == server && rpc.is_granted != Some(false);
-        rpc.kind == RpcKind::Vote && rpc.term == term && (rpc.from == server || may_be_granted)
-    })
-}
+    /// Returns an upper bound for how up to date the server's log can be at `time`.
+    fn most_up_to_date_possible_log(&self, time: Duration) -> LogEnd {
+        let empty_log = LogEnd {
+            term: Some(0),
+            index: Some(0),
+        };
+        self.possible_logs.by(time).unwrap_or(empty_log)
+    }
 
-/// Whether `server` was a leader, or heard from one, shortly before or while it handled a
-/// RequestVote between `arrived` and `answered`. It may then ignore the candidate.
-fn had_recent_leader(
-    analysis: &Analysis<'_>,
-    server: usize,
-    arrived: Duration,
-    answered: Duration,
-) -> bool {
-    leader_requests_involving(analysis, server, answered).any(|rpc| {
-        rpc.sent + MAX_LEADER_LEASE >= arrived && (rpc.from == server || rpc.arrived.is_some())
-    })
+    /// Whether the server was a leader, or heard from one, shortly before or while it handled a
+    /// RequestVote between `arrived` and `answered`. It may then ignore the candidate.
+    fn had_recent_leader(&self, arrived: Duration, answered: Duration) -> bool {
+        let last_contact = self.leader_contacts.by(answered);
+        last_contact.is_some_and(|at| at + MAX_LEADER_LEASE >= arrived)
+    }
 }
 
 /// Explains that one server wrongly denied its vote in each of `denials`. Its own log was no more

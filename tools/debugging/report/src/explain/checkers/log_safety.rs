@@ -9,6 +9,7 @@ use crate::analysis::safety::log_safety::{
     TRUNCATION_HELP, add_possible_causes_of_lost_entry, cite_required_entry, diagnose_lost_entry,
     find_late_append,
 };
+use std::time::Duration;
 
 const STORE_ENTRIES_HELP: &str =
     "store every entry that you acknowledge, and replace any entry that conflicts with it";
@@ -19,6 +20,9 @@ pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Opt
     let mut rejections = rpcs
         .iter()
         .filter(|rpc| rpc.kind == RpcKind::Append && input.is_rejected_in_same_term(rpc));
+    // The highest index that each follower may have known to be committed, and since when. It saves
+    // a search of all RPCs for each of many similar rejections.
+    let mut known_commits = vec![(0, Duration::ZERO); input.servers.count];
     rejections.find_map(|rpc| {
         let follower = rpc.to;
         let index = rpc.index?;
@@ -30,7 +34,12 @@ pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Opt
         let has_prev_entry =
             entry.index >= index && own_term.is_some() && rpc.index_term == own_term;
         // A follower may reject entries that it knows are committed. They could be in its snapshot.
-        if !has_prev_entry || input.may_know_committed(follower, index + 1, answered) {
+        let (committed, since) = known_commits[follower];
+        if !has_prev_entry || (index < committed && since <= answered) {
+            return None;
+        }
+        if input.may_know_committed(follower, index + 1, answered) {
+            known_commits[follower] = (index + 1, answered);
             return None;
         }
         // A RequestVote since the last restart may show that the entry survived.

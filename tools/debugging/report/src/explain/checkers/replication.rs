@@ -97,9 +97,8 @@ fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Opti
 
     // A leader may ignore a rejection if it has sent a different `prevLogIndex` in the meantime.
     let first = rejections().find(|rejected| {
-        let sent_before_reply = stuck
-            .iter()
-            .take_while(|rpc| Some(rpc.sent) <= rejected.ended);
+        let sent_before_reply =
+            &stuck[..stuck.partition_point(|rpc| Some(rpc.sent) <= rejected.ended)];
         sent_before_reply
             .last()
             .is_some_and(|newest| newest.index == rejected.index)
@@ -531,9 +530,10 @@ fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
     // Entries in a snapshot are not applied one by one.
     let delivers_entry_in_snapshot =
         |rpc: &RaftRpc| rpc.is_snapshot_for(server) && rpc.index >= Some(index);
+    let starts = StartedCommands::new(analysis);
     if !is_active_later
         || analysis.rpcs.iter().any(delivers_entry_in_snapshot)
-        || applies().any(|apply| find_mismatched_start(analysis, apply).is_some())
+        || applies().any(|apply| starts.find_mismatched(apply).is_some())
     {
         return None;
     }
@@ -636,17 +636,25 @@ fn find_proof_of_known_commit(
     Some(earliest.with_index(index))
 }
 
-/// If the command in `apply` was applied at an index that no call of `start` returned for it,
-/// returns the first of those calls.
-fn find_mismatched_start<'a>(
-    analysis: &'a Analysis<'_>,
-    apply: &CommandEvent,
-) -> Option<&'a CommandEvent> {
-    let commands = analysis.servers.marks.iter();
-    let mut starts = commands.filter(|event| !event.is_applied() && event.command == apply.command);
-    let first = starts.next()?;
-    let is_mismatch = first.index != apply.index && starts.all(|start| start.index != apply.index);
-    is_mismatch.then_some(first)
+/// The test's calls of `start`, by command and in chronological order.
+struct StartedCommands<'a>(BTreeMap<&'a str, Vec<&'a CommandEvent>>);
+
+impl<'a> StartedCommands<'a> {
+    fn new(analysis: &'a Analysis<'_>) -> StartedCommands<'a> {
+        let mut starts: BTreeMap<&str, Vec<&CommandEvent>> = BTreeMap::new();
+        for start in analysis.servers.marks.iter().filter(|e| !e.is_applied()) {
+            starts.entry(&start.command).or_default().push(start);
+        }
+        StartedCommands(starts)
+    }
+
+    /// If the command in `apply` was applied at an index that no call of `start` returned for it,
+    /// returns those calls.
+    fn find_mismatched(&self, apply: &CommandEvent) -> Option<&[&'a CommandEvent]> {
+        let starts = self.0.get(apply.command.as_str())?;
+        let is_mismatch = starts.iter().all(|start| start.index != apply.index);
+        is_mismatch.then_some(starts)
+    }
 }
 
 /// Finds a command that was applied at a different index than the one that `start` returned.
@@ -662,16 +670,14 @@ pub(super) fn find_wrong_start_index(analysis: &Analysis<'_>) -> Option<Diagnosi
     let mut applies = commands
         .iter()
         .filter(|event| event.is_applied() && event.at + MAX_REACTION_TIME <= cutoff);
+    let started = StartedCommands::new(analysis);
     applies.find_map(|apply| {
-        let start = find_mismatched_start(analysis, apply)?;
+        let (start, others) = started.find_mismatched(apply)?.split_first()?;
         // If the command was also started on another leader or in another term, an entry may
         // simply have been lost.
-        let is_competing_start = |other: &CommandEvent| {
-            !other.is_applied()
-                && other.command == apply.command
-                && (other.server, other.step) != (start.server, start.step)
-        };
-        if commands.iter().any(is_competing_start) {
+        let is_competing =
+            |other: &&CommandEvent| (other.server, other.step) != (start.server, start.step);
+        if others.iter().any(is_competing) {
             return None;
         }
         let summary = format!(

@@ -93,7 +93,7 @@ pub(super) fn find_start_without_election(analysis: &Analysis<'_>) -> Option<Dia
     let mut candidates = VecSet::default();
     let mut election_terms = VecSet::default();
     for rpc in rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Vote) {
-        candidates.insert((rpc.from, rpc.term?));
+        candidates.insert((rpc.term?, rpc.from));
         election_terms.insert(rpc.term?);
     }
     analysis.servers.marks.iter().find_map(|start| {
@@ -102,7 +102,7 @@ pub(super) fn find_start_without_election(analysis: &Analysis<'_>) -> Option<Dia
         };
         let server = start.server;
         // Nothing can be proved about a term that appears in no RequestVote.
-        if candidates.contains_key(&(server, term)) || !election_terms.contains_key(&term) {
+        if candidates.contains_key(&(term, server)) || !election_terms.contains_key(&term) {
             return None;
         }
         let summary = format!(

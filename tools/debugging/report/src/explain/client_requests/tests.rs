@@ -86,7 +86,7 @@ impl ClerkSession {
     }
 
     fn requests(&self) -> Vec<ClientRequest> {
-        match_client_requests(&self.rpcs, &self.operations)
+        match_client_requests(&self.rpcs, &self.operations, |_| false)
     }
 
     /// Asserts that no reply is misread, and that those of all writes and of the get with a value
@@ -277,7 +277,7 @@ fn queued_writes_get_their_requests_however_late_those_are() {
         let args = ("k".to_string(), values[position].clone());
         run.call("KVServer.Put", args, true, None);
     }
-    let requests = match_client_requests(&run.rpcs, &run.operations);
+    let requests = match_client_requests(&run.rpcs, &run.operations, |_| false);
     assert_eq!(
         Vec::from_iter(requests.iter().map(|request| request.operation)),
         sent
