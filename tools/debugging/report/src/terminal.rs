@@ -2,6 +2,7 @@
 
 use crate::analysis::coverage::Count;
 use crate::analysis::inference::Analysis;
+use crate::analysis::recording::Recording;
 use crate::analysis::text::{format_seconds, format_time, wrap_line};
 use crate::event_history::EventHistory;
 use crate::event_history::event::{Anchor, Event};
@@ -86,12 +87,12 @@ fn progress_advice(idle_time: Duration) -> String {
     }
 }
 
-/// Formats only the trace of a pending operation, which is the recording's focus or else the oldest
-/// stuck one. This runs no checker, so it also suits a test that has not failed.
-pub fn format_pending_trace(analysis: &Analysis<'_>) -> Option<String> {
-    let service = ServiceAnalysis::new(analysis);
-    service.shown_trace()?.pending()?;
-    Some(TraceTable::of_failure(&service, None)?.to_string())
+/// Formats the trace of the oldest stuck operation of a test that is still running, if there is
+/// one. This runs no checker, and leaves the recording as it is.
+pub fn format_pending_trace() -> Option<String> {
+    let recording = Recording::copy(record::elapsed(), None);
+    let analysis = Analysis::new(&recording);
+    Some(TraceTable::of_failure(&ServiceAnalysis::new(&analysis), None)?.to_string())
 }
 
 /// Formats the trace of the operation that went wrong, and the event history as a list with times.

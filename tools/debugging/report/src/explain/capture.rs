@@ -11,25 +11,30 @@ use std::time::Duration;
 
 impl Recording {
     /// Copies and decodes the data of the current test, which passed or failed at time `end`.
-    /// `focus` is the operation, command or server that the failure concerns.
+    /// `focus` is the operation, command or server that the failure concerns. No further RPCs are
+    /// recorded.
     pub fn capture(end: Duration, focus: Option<Focus>) -> Recording {
         record::drop_oldest_if_requested();
+        record::with_rpcs(|recorded, _| recorded.freeze());
+        Recording::copy(end, focus)
+    }
+
+    /// Like [`capture`](Self::capture), for a test that goes on. Its RPCs wait only while they are
+    /// copied. Look them up in the recorder by their IDs, because their positions keep changing.
+    pub(crate) fn copy(end: Duration, focus: Option<Focus>) -> Recording {
+        let recorded = &record::with_rpcs(|recorded, _| recorded.clone());
         let servers = record::with_cluster_events(|events| events.clone());
         let operations = record::with_operations(|operations| operations.history());
-        let recording = record::with_rpcs(|recorded, _| {
-            recorded.keep_repeats();
-            let mut recording = Recording::from_recorded(servers, recorded, true);
-            let Repeats { is_omitted, counts } = Repeats::find(recorded, &operations);
-            recording.requests =
-                match_client_requests(recorded, &operations, |number| is_omitted[number]);
-            recording.omitted_request_counts = counts;
-            if !recorded.has_all_payloads() {
-                let first_whole = recorded.iter().find(|rpc| rpc.raw_args().is_some());
-                let until = first_whole.map_or(Duration::MAX, |rpc| rpc.sent());
-                recording.coverage.add_gap(Source::Requests, until);
-            }
-            recording
-        });
+        let mut recording = Recording::from_recorded(servers, recorded, true);
+        let Repeats { is_omitted, counts } = Repeats::find(recorded, &operations);
+        recording.requests =
+            match_client_requests(recorded, &operations, |number| is_omitted[number]);
+        recording.omitted_request_counts = counts;
+        if !recorded.has_all_payloads() {
+            let first_whole = recorded.iter().find(|rpc| rpc.raw_args().is_some());
+            let until = first_whole.map_or(Duration::MAX, |rpc| rpc.sent());
+            recording.coverage.add_gap(Source::Requests, until);
+        }
         let mut recording = Recording {
             operations,
             steps: record::recorded_steps(),

@@ -1,16 +1,20 @@
 //! Every hang shows the trace of its operation, and only figures that the recording establishes.
 
-use super::record_failure;
-use crate::{Analysis, event_history, event_history_of_diagnosed};
-use crate::{format_event_history, format_pending_trace};
+use super::{ServiceAnalysis, TraceTable, record_failure};
+use crate::{Analysis, event_history, event_history_of_diagnosed, format_event_history};
 
 /// Server 1 is the leader, and the client's put never returns.
 const PENDING_PUT: &str = "1 1>0 vote 2 0/0 yes; 5 1>0 append 2 0/0 yes; 10 put x -";
 
+fn format_trace(analysis: &Analysis<'_>) -> String {
+    let table = TraceTable::of_failure(&ServiceAnalysis::new(analysis), None);
+    table.expect("a hang has a trace").to_string()
+}
+
 /// Returns the trace of the pending put as one line.
 fn trace(steps: &str) -> String {
     let recording = record_failure(&format!("{PENDING_PUT}; {steps}"));
-    let text = format_pending_trace(&Analysis::new(&recording)).unwrap();
+    let text = format_trace(&Analysis::new(&recording));
     Vec::from_iter(text.split_whitespace()).join(" ")
 }
 
@@ -22,7 +26,7 @@ fn trace_is_shown_whatever_the_diagnosis_is() {
     for (script, has_evidence) in [(no_leader, false), (open_entry, false), (bug_in_raft, true)] {
         let recording = record_failure(&script);
         let analysis = Analysis::new(&recording);
-        let trace = format_pending_trace(&analysis).unwrap();
+        let trace = format_trace(&analysis);
         let text = format_event_history(&analysis, &event_history(&analysis, false), None);
         assert!(text.contains(&trace), "{text}");
         assert_eq!(text.contains("\n* "), has_evidence, "{text}");
