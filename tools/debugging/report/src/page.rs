@@ -326,6 +326,10 @@ fn collect_remarks(
             "RPCs were left out, because each repeated one that was sent a moment earlier.",
         ),
         (
+            analysis.omitted_request_counts.iter().sum::<usize>() as u64,
+            "retries of clerks are drawn, but are not listed with their operations.",
+        ),
+        (
             analysis.servers.marks.dropped(),
             "started or applied commands from the start of the test were dropped.",
         ),

@@ -42,6 +42,10 @@ pub const RUNS: &[Run] = &[
         name: "waiting-handlers",
         record: leave_handlers_waiting,
     },
+    Run {
+        name: "long-history",
+        record: hang_after_many_puts,
+    },
 ];
 
 /// Runs `count` rounds within the time limit, and does so `scale` times.
@@ -138,4 +142,19 @@ fn leave_handlers_waiting(cluster: &mut ScriptedCluster, scale: u32) {
         cluster.call_start(&started, LEADER, request);
         cluster.commit(&started);
     });
+}
+
+/// A fast solution completes as many operations as in a whole real-time test, and then hangs.
+fn hang_after_many_puts(cluster: &mut ScriptedCluster, scale: u32) {
+    let count = 40_000 * scale;
+    for number in 0..=count {
+        let put = cluster.begin_put(&format!("x 0 {number} y"));
+        let request = cluster.send_put(&put, LEADER);
+        cluster.call_start(&put, LEADER, request);
+        cluster.commit(&put);
+        if number < count {
+            cluster.complete_put(request);
+        }
+    }
+    cluster.sleep_until(TIME_LIMIT);
 }

@@ -12,7 +12,7 @@ pub const SERVER_COUNT: usize = 5;
 pub const LEADER: usize = 0;
 pub const FOLLOWERS: Range<usize> = 1..SERVER_COUNT;
 
-const TIME_PER_EVENT: Duration = Duration::from_micros(10);
+const TIME_PER_EVENT: Duration = Duration::from_nanos(10);
 
 const REQUEST_VOTE: &str = "Raft.RequestVote";
 const APPEND_ENTRIES: &str = "Raft.AppendEntries";
@@ -80,6 +80,7 @@ pub struct ScriptedCluster {
 impl ScriptedCluster {
     /// Starts the servers, and elects [`LEADER`].
     pub fn new() -> ScriptedCluster {
+        record::start_clock();
         record::enable();
         record::set_server_count(SERVER_COUNT);
         record::declare_no_snapshots();
@@ -119,11 +120,11 @@ impl ScriptedCluster {
         self.now = self.now.max(time);
     }
 
-    /// Makes a new client call a put that never returns.
+    /// Makes an idle client call a put.
     pub fn begin_put(&mut self, value: &str) -> PutArgs {
         let put = PutArgs {
             client_id: self.pending.len(),
-            seq: 1,
+            seq: self.commit_index + 1,
             key: "k".to_string(),
             value: value.to_string(),
         };
@@ -136,6 +137,17 @@ impl ScriptedCluster {
     /// Delivers a request to `server`, and returns the RPC's ID.
     pub fn send_put(&mut self, put: &PutArgs, server: usize) -> u64 {
         self.send(&client_name(put), server, PUT, put)
+    }
+
+    /// Replies with success, which ends the newest operation.
+    pub fn complete_put(&mut self, rpc_id: u64) {
+        self.reply(
+            rpc_id,
+            &PutReply {
+                wrong_leader: false,
+            },
+        );
+        self.pending.pop();
     }
 
     pub fn reject_put(&mut self, rpc_id: u64) {
@@ -207,7 +219,8 @@ impl ScriptedCluster {
     }
 
     fn tick(&mut self) -> Duration {
-        self.now += TIME_PER_EVENT;
+        // Operations are timed by the real clock, so this one must not fall behind it.
+        self.now = record::elapsed().max(self.now + TIME_PER_EVENT);
         self.now
     }
 

@@ -117,6 +117,11 @@ impl Recording {
         self.coverage.count(source, since, 0).is_zero()
     }
 
+    /// Whether some of the clients' recorded retries are not in `requests`.
+    pub(crate) fn omits_requests(&self) -> bool {
+        self.omitted_request_counts.iter().any(|count| *count > 0)
+    }
+
     /// Counts Raft's RPCs that were sent from the time `since` on, and that satisfy `is_match`.
     pub(crate) fn count_rpcs(&self, since: Duration, is_match: impl Fn(&RaftRpc) -> bool) -> Count {
         let matches = self

@@ -196,6 +196,7 @@ impl Group {
         let is_thinned = analysis.coverage.omits_repeats;
         let count = |recorded| match self.likeness {
             Likeness::Rpc { .. } if is_thinned => Count::AtLeast(recorded),
+            Likeness::ClientRequest if analysis.omits_requests() => Count::AtLeast(recorded),
             _ => Count::Exactly(recorded),
         };
         let to_event = |(summary, members): (Summary, Vec<Event>)| match &members[..] {

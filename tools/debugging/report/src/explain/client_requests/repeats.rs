@@ -8,7 +8,8 @@ use record::{HistoryEntry, RecordedRpcs, Rpc, Sender};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// A recording keeps this many repeats before any is left out, so most keep all.
+/// A recording keeps this many repeats before any is left out, so most keep all. The oldest
+/// pending operation, which a hang traces, has an allowance of its own.
 const MAX_KEPT_REPEATS: usize = 5000;
 
 /// The number of requests at the start of a series that are never repeats.
@@ -88,7 +89,11 @@ impl Repeats {
         }
         let mut is_omitted = vec![false; recorded.iter().len()];
         let mut counts = vec![0; operations.len()];
-        let mut repeat_count = 0;
+        let oldest_pending = operations
+            .iter()
+            .position(|operation| operation.ret.is_none());
+        let mut repeats_of_oldest = 0;
+        let mut other_repeats = 0;
         for (number, rpc) in recorded.iter().enumerate() {
             let (Sender::Client(name), Some(server)) = (&rpc.sender, rpc.server) else {
                 continue;
@@ -111,8 +116,13 @@ impl Repeats {
                 continue;
             };
             if let (Some(repeat), Some(operation)) = (series.push(number, rpc), client.operation) {
-                repeat_count += 1;
-                if repeat_count > MAX_KEPT_REPEATS {
+                let repeat_count = if client.operation == oldest_pending {
+                    &mut repeats_of_oldest
+                } else {
+                    &mut other_repeats
+                };
+                *repeat_count += 1;
+                if *repeat_count > MAX_KEPT_REPEATS {
                     is_omitted[repeat] = true;
                     counts[operation] += 1;
                 }
@@ -131,7 +141,7 @@ mod tests {
     #[test]
     fn long_series_keeps_its_ends_and_each_change_and_counts_the_rest() {
         let mut rpcs = RecordedRpcs::default();
-        for id in 0..20_000 {
+        for id in 0..25_000 {
             let at = Duration::from_millis(id);
             let server = usize::from(id == 9_876);
             rpcs.record_request(at, "client 0", Some(server), "KVServer.Get", &[], None);
@@ -147,7 +157,7 @@ mod tests {
             ret: None,
         });
         let Repeats { is_omitted, counts } = Repeats::find(&rpcs, &operations);
-        for kept in [0, 4_999, 9_876, 12_345, 15_554, 15_555, 15_574, 19_999] {
+        for kept in [0, 4_999, 9_876, 12_345, 15_554, 15_555, 19_999, 24_999] {
             assert!(!is_omitted[kept], "{kept}");
         }
         assert!(
