@@ -2,14 +2,11 @@
 
 use crate::analysis::coverage::Count;
 use crate::analysis::inference::Analysis;
-use crate::analysis::recording::Recording;
 use crate::analysis::text::{format_seconds, format_time, wrap_line};
 use crate::event_history::EventHistory;
 use crate::event_history::event::{Anchor, Event};
-use crate::event_history::trace_table::TraceTable;
 use crate::event_history::verification::{VERIFY_ENV_VAR, verify};
 use crate::explain::client_requests::return_time;
-use crate::explain::service_analysis::ServiceAnalysis;
 use record::Invocation;
 use std::collections::HashSet;
 use std::time::Duration;
@@ -85,14 +82,6 @@ fn progress_advice(idle_time: Duration) -> String {
     } else {
         format!("the last one completed {idle_seconds:.1} s ago")
     }
-}
-
-/// Formats the trace of the oldest stuck operation of a test that is still running, if there is
-/// one. This runs no checker, and leaves the recording as it is.
-pub fn format_pending_trace() -> Option<String> {
-    let recording = Recording::copy(record::elapsed(), None);
-    let analysis = Analysis::new(&recording);
-    Some(TraceTable::of_failure(&ServiceAnalysis::new(&analysis), None)?.to_string())
 }
 
 /// Formats the trace of the operation that went wrong, and the event history as a list with times.

@@ -16,12 +16,7 @@ impl Recording {
     pub fn capture(end: Duration, focus: Option<Focus>) -> Recording {
         record::drop_oldest_if_requested();
         record::with_rpcs(|recorded, _| recorded.freeze());
-        Recording::copy(end, focus)
-    }
-
-    /// Like [`capture`](Self::capture), for a test that goes on. Its RPCs wait only while they are
-    /// copied. Look them up in the recorder by their IDs, because their positions keep changing.
-    pub(crate) fn copy(end: Duration, focus: Option<Focus>) -> Recording {
+        // The servers may still be running, and would block while the recorder is locked.
         let recorded = &record::with_rpcs(|recorded, _| recorded.clone());
         let servers = record::with_cluster_events(|events| events.clone());
         let operations = record::with_operations(|operations| operations.history());
