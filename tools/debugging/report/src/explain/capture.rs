@@ -11,11 +11,10 @@ use std::time::Duration;
 
 impl Recording {
     /// Copies and decodes the data of the current test, which passed or failed at time `end`.
-    /// `focus` is the operation, command or server that the failure concerns. No further RPCs are
-    /// recorded.
+    /// `focus` is the operation, command or server that the failure concerns.
     pub fn capture(end: Duration, focus: Option<Focus>) -> Recording {
         record::drop_oldest_if_requested();
-        record::with_rpcs(|recorded, _| recorded.freeze());
+        record::with_rpcs(|recorded, _| recorded.keep_repeats());
         // The servers may still be running, and would block while the recorder is locked.
         let recorded = &record::with_rpcs(|recorded, _| recorded.clone());
         let servers = record::with_cluster_events(|events| events.clone());
