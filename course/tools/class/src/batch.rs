@@ -2,7 +2,7 @@
 //! and the next run resumes from there.
 
 use crate::cli::Arguments;
-use crate::configuration::Configuration;
+use crate::configuration::{Configuration, StoredSettings};
 use crate::grading::given_grades::{ClassRules, GivenGrades};
 use crate::grading::grades::{Grade, GradingScheme, Status};
 use crate::grading::inquiry::Inquiry;
@@ -68,10 +68,13 @@ pub fn run(
     let results = arguments.out.clone().map(|path| ResultsFolder { path });
     let journal = results.as_ref().map(ResultsFolder::read_journal);
     let mut journal = journal.transpose()?.unwrap_or_default();
-    let configuration = Configuration::load(arguments, results.as_ref(), &mut journal, console)?;
+    let remembered = StoredSettings::read(results.as_ref(), arguments, journal.listed_part.take())?;
+    let configuration = Configuration::resolve(arguments, results.as_ref(), &remembered, console)?;
     let Configuration {
         settings, options, ..
     } = &configuration;
+    console.print_lines(&remembered.describe_changes(settings))?;
+    remembered.record_changes(settings, arguments, &mut journal)?;
     let policy = settings.late_policy()?;
     let mut roster = settings.roster.as_deref().map(Roster::read).transpose()?;
     if let (Some(roster), Some(deadline)) = (&mut roster, &policy.deadline) {

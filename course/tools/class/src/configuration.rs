@@ -21,31 +21,89 @@ pub struct Configuration {
     pub setup: TestSetup,
 }
 
+/// The settings that a results folder remembers.
+#[derive(Default)]
+pub struct StoredSettings {
+    /// The settings of the previous run, if it stored any.
+    previous: Option<Settings>,
+    /// The settings that apply unless the command line changes them.
+    defaults: Settings,
+    has_graded: bool,
+}
+
+impl StoredSettings {
+    /// Reads the settings from wherever the release that wrote the folder kept them. `listed_part`
+    /// comes from the journal.
+    pub fn read(
+        results: Option<&ResultsFolder>,
+        arguments: &Arguments,
+        listed_part: Option<String>,
+    ) -> Result<StoredSettings> {
+        let Some(results) = results else {
+            return Ok(StoredSettings::default());
+        };
+        let mut previous = results.read_settings()?;
+        let mut defaults = previous.clone().unwrap_or_default();
+        defaults.grader = recall_grader_args(results, &defaults, arguments, listed_part)?;
+        if let Some(previous) = &mut previous {
+            previous.grader = defaults.grader.clone();
+        }
+        // The releases that stored no rubric always graded the latest attempt, and their grades
+        // must stay.
+        if results.has_grades_without_rubric() {
+            defaults.attempt.get_or_insert(AttemptRule::Latest);
+        }
+        Ok(StoredSettings {
+            previous,
+            defaults,
+            has_graded: results.has_graded(),
+        })
+    }
+
+    /// Returns the lines that say how `settings` differ from the previous run's.
+    pub fn describe_changes(&self, settings: &Settings) -> Vec<String> {
+        let Some(previous) = &self.previous else {
+            return Vec::new();
+        };
+        let old = previous.values_by_option();
+        format_changes("settings", "not set", &old, &settings.values_by_option())
+    }
+
+    /// Records in the `journal` the previous deadline, and whether `settings` change the rules.
+    pub fn record_changes(
+        &self,
+        settings: &Settings,
+        arguments: &Arguments,
+        journal: &mut Journal,
+    ) -> Result<()> {
+        let Some(previous) = &self.previous else {
+            return Ok(());
+        };
+        if let Some(deadline) = previous.late_policy().ok().and_then(|old| old.deadline) {
+            let seconds = deadline.timestamp().as_second();
+            journal.earlier_deadlines.insert(seconds);
+        }
+        if self.has_graded {
+            record_changed_rules(previous, settings, arguments, journal)?;
+        }
+        Ok(())
+    }
+}
+
 impl Configuration {
-    /// Combines the command line with the remembered options, and prints the result.
-    pub fn load(
+    /// Combines the command line with the remembered options, and prints the settings. They are
+    /// printed before they are validated, because a remembered one may be the cause of an error.
+    pub fn resolve(
         arguments: &Arguments,
         results: Option<&ResultsFolder>,
-        journal: &mut Journal,
+        stored: &StoredSettings,
         console: &mut Console<'_>,
     ) -> Result<Configuration> {
-        let mut previous = None;
-        let mut setup = TestSetup::new();
-        if let Some(results) = results {
-            setup = TestSetup::read(results)?;
-            previous = results.read_settings()?;
-        }
-        let mut remembered = previous.clone().unwrap_or_default();
-        if let Some(results) = results {
-            remembered.grader = recall_grader_args(results, &remembered, arguments, journal)?;
-            if let Some(previous) = &mut previous {
-                previous.grader = remembered.grader.clone();
-            }
-            // Those releases always graded the latest attempt, and their grades must stay.
-            if results.has_grades_without_rubric() {
-                remembered.attempt.get_or_insert(AttemptRule::Latest);
-            }
-        }
+        let mut setup = match results {
+            Some(results) => TestSetup::read(results)?,
+            None => TestSetup::new(),
+        };
+        let mut remembered = stored.defaults.clone();
         if arguments.forgets("first-seed") {
             setup.first_seed = None;
         }
@@ -73,18 +131,6 @@ impl Configuration {
         if let Some(note) = options.describe_remaining_extra_credit() {
             console.print(&format!("{note}\n"))?;
         }
-        if let Some(previous) = &previous {
-            let old = previous.values_by_option();
-            let new = settings.values_by_option();
-            console.print_lines(&format_changes("settings", "not set", &old, &new))?;
-            if let Some(deadline) = previous.late_policy().ok().and_then(|old| old.deadline) {
-                let seconds = deadline.timestamp().as_second();
-                journal.earlier_deadlines.insert(seconds);
-            }
-            if results.is_some_and(ResultsFolder::has_graded) {
-                record_changed_rules(previous, &settings, arguments, journal)?;
-            }
-        }
         Ok(Configuration {
             settings,
             options,
@@ -107,12 +153,12 @@ fn recall_grader_args(
     results: &ResultsFolder,
     settings: &Settings,
     arguments: &Arguments,
-    journal: &mut Journal,
+    listed_part: Option<String>,
 ) -> Result<GraderArgs> {
     if results.has_grader_args_in_settings() {
         return Ok(settings.grader.clone());
     }
-    let words = match (results.read_grader_args(), journal.listed_part.take()) {
+    let words = match (results.read_grader_args(), listed_part) {
         (Ok(Some(words)), _) => words,
         (Ok(None), Some(part)) => vec![OsString::from("--part"), part.into()],
         (Err(error), _) if arguments.options.is_empty() => return Err(error),
