@@ -6,6 +6,7 @@ pub mod lateness;
 pub mod lms;
 pub mod stable_hash;
 pub mod submission;
+pub mod uncollected;
 
 /// Returns the indexes of the `items` that satisfy `is_match`.
 pub fn indexes_where<T>(items: &[T], is_match: impl Fn(&T) -> bool) -> Vec<usize> {

@@ -11,6 +11,7 @@ mod copies;
 mod entries;
 mod file_names;
 mod rejection;
+mod submodules;
 #[cfg(test)]
 mod tests;
 mod unused_code;

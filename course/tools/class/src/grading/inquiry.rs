@@ -172,6 +172,9 @@ impl Inquiry<'_> {
             if is_choice(&next, &further) {
                 for one in &mut further {
                     one.condition = reading.join_conditions(&next, &one.condition);
+                    if next.lacks_upload {
+                        one.missing_work.get_or_insert_with(|| next.clone());
+                    }
                 }
                 answers.extend(further);
             } else {
@@ -216,6 +219,7 @@ impl Inquiry<'_> {
                 condition,
                 lines,
                 outcomes,
+                missing_work: None,
             },
             next_doubt,
         ))

@@ -25,6 +25,8 @@ pub struct Answer {
     pub lines: Vec<NewLine>,
     /// The name and the outcome of each student whom the answer concerns.
     pub outcomes: Vec<(String, Outcome)>,
+    /// A further doubt about missing work, which the `lines` settle too.
+    pub missing_work: Option<Doubt>,
 }
 
 /// What an answer means for one student.
@@ -70,10 +72,26 @@ impl Answer {
 impl Question {
     /// Returns `None` unless the `answers` to `doubt` are a choice between grades.
     pub fn new(subject: String, doubt: &Doubt, answers: &[Answer]) -> Option<Question> {
-        is_choice(doubt, answers).then(|| Question {
+        if !is_choice(doubt, answers) {
+            return None;
+        }
+        let mut doubt = doubt.clone();
+        let mut answers = answers.to_vec();
+        // No answer may give up work unless the instructor was told why it is missing.
+        if let Some(missing) = answers.iter().find_map(|one| one.missing_work.clone()) {
+            if doubt.lacks_upload || have_different_outcomes(&answers) {
+                doubt.fact += &format!("; also, {}", missing.fact);
+                doubt.advice = missing.advice;
+            } else {
+                doubt = missing;
+                answers.retain(|one| one.missing_work.as_ref() == Some(&doubt));
+                answers.truncate(1);
+            }
+        }
+        Some(Question {
             subject,
-            doubt: doubt.clone(),
-            answers: answers.to_vec(),
+            doubt,
+            answers,
         })
     }
 }
@@ -84,11 +102,18 @@ pub fn is_choice(doubt: &Doubt, answers: &[Answer]) -> bool {
         return false;
     };
     doubt.lacks_upload
+        || answers.iter().any(|one| one.missing_work.is_some())
         || first
             .outcomes
             .iter()
             .any(|(_, outcome)| *outcome == Outcome::Undecided)
-        || answers.iter().any(|other| other.outcomes != first.outcomes)
+        || have_different_outcomes(answers)
+}
+
+fn have_different_outcomes(answers: &[Answer]) -> bool {
+    answers
+        .iter()
+        .any(|one| one.outcomes != answers[0].outcomes)
 }
 
 /// Returns the text of the `questions`. Their answers have the columns and separator of `table`.

@@ -8,6 +8,7 @@ mod adjustment;
 mod copies;
 mod course_system;
 mod notes;
+mod uncollected;
 mod unreadable;
 mod uploads;
 
@@ -120,6 +121,7 @@ impl GradeReview<'_> {
         self.check_other_copies()?;
         self.check_unreadable_uploads()?;
         self.check_other_uploads()?;
+        self.check_work_was_collected()?;
         self.check_partners()?;
         self.check_adjustment()?;
         Ok(self.check_previous_run()?)

@@ -9,8 +9,8 @@ use crate::model::identifier::is_number;
 use crate::model::lms;
 use crate::model::stable_hash::hash_contents;
 use crate::model::submission::{
-    Contents, Submission, SubmissionTime, UNCOMMITTED_VERSION, file_name, is_same_without_crlf,
-    list_folder,
+    Contents, Submission, SubmissionTime, UNCOMMITTED_VERSION, file_name, find_clone,
+    is_same_without_crlf, list_folder,
 };
 use anyhow::{Result, ensure};
 use grade::is_archive;
@@ -79,13 +79,9 @@ fn split_commits(unsplit: &Submission, lab: Lab) -> Result<Option<Vec<Submission
     if !lms::SYSTEMS_WITH_CLONES.contains(&unsplit.system) || unsplit.is_marked_late() {
         return Ok(None);
     }
-    let clone = match &list_folder(&unsplit.paths[0]).unwrap_or_default()[..] {
-        [only] if only.join(".git").exists() => only.clone(),
-        _ => unsplit.paths[0].clone(),
-    };
-    if !clone.join(".git").exists() {
+    let Some(clone) = find_clone(&unsplit.paths[0]) else {
         return Ok(None);
-    }
+    };
     let mut uploads = Vec::new();
     for commit in Commit::list(&clone)? {
         uploads.push(Submission {

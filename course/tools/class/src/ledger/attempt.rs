@@ -6,9 +6,11 @@ use crate::ledger::corrections_table::FIRST_TRIAL_LINE;
 use crate::ledger::upload_order;
 use crate::model::lateness::{Lateness, LatenessFinding};
 use crate::model::submission::{Contents, LazyContents, Submission};
+use crate::model::uncollected::find_missing_submodule;
 use grade::SolutionCopy;
 use grade::lab::Lab;
 use handin::Solution;
+use std::path::Path;
 
 /// An upload that a given student made, or may have made. Each attempt is one row of the ledger.
 #[derive(Clone)]
@@ -190,6 +192,15 @@ impl Attempt {
     pub fn unused_code(&self, lab: Lab) -> &[String] {
         let find = || self.submission.find_unused_code(self.contents(lab), lab);
         self.lazy_contents.unused_code.get_or_init(find)
+    }
+
+    /// Returns the folder of a submodule whose files the upload lacks.
+    pub fn missing_submodule(&self) -> Option<&Path> {
+        let find = || find_missing_submodule(&self.submission);
+        self.lazy_contents
+            .missing_submodule
+            .get_or_init(find)
+            .as_deref()
     }
 
     pub fn solution(&self, lab: Lab) -> Option<&Solution> {

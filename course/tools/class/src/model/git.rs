@@ -45,10 +45,13 @@ const LINKED_PATHS: [&str; 6] = [
     "shallow",
 ];
 
+/// The file mode with which a tree lists a submodule.
+const SUBMODULE_MODE: &str = "160000";
+
 /// A commit that changes a file which may be graded.
 #[derive(Clone, Debug)]
 pub struct Commit {
-    repository: Repository,
+    pub repository: Repository,
     pub hash: String,
     /// When it was committed, according to the committer's machine.
     pub time: Timestamp,
@@ -82,7 +85,7 @@ impl Commit {
             // By default, git hides a branch whose changes a merge discarded.
             args.extend(["--full-history", "--simplify-merges", "HEAD", "--"]);
             args.extend(included.iter().map(String::as_str));
-            Ok(String::from_utf8_lossy(&repository.run(&args)?).into_owned())
+            Ok(String::from_utf8_lossy(&repository.run_on_graded_files(&args)?).into_owned())
         };
         let current_log = read_log(&[])?;
         let full_log = read_log(&["--branches", "--remotes=origin", "--tags"]);
@@ -141,21 +144,21 @@ impl Commit {
     pub fn to_archive(&self) -> Result<Vec<u8>> {
         let args = ["archive", "--format=tar", &self.hash, "--"];
         let git_dir = self.repository.git_dir.display();
-        let archive = self.repository.run(&args);
+        let archive = self.repository.run_on_graded_files(&args);
         archive.with_context(|| format!("cannot read {} in {git_dir}", self.hash))
     }
 }
 
 /// A student's repository.
 #[derive(Clone, Debug)]
-struct Repository {
+pub struct Repository {
     git_dir: PathBuf,
     /// The configuration of the temporary repository, which has only the [`FORMAT_EXTENSIONS`].
     config: String,
 }
 
 impl Repository {
-    fn open(clone: &Path) -> Result<Repository> {
+    pub fn open(clone: &Path) -> Result<Repository> {
         let git_dir = clone.join(".git").canonicalize()?;
         let mut config = "[core]\nrepositoryformatversion = 1\n[extensions]\n".to_string();
         for name in FORMAT_EXTENSIONS {
@@ -177,8 +180,30 @@ impl Repository {
         Ok(Repository { git_dir, config })
     }
 
-    /// Runs git with `args`, and returns its output. This function appends the paths to exclude, so
-    /// `args` must include `--`.
+    /// Lists the folders of the submodules in a `revision`. That includes a repository that was
+    /// committed inside this one by mistake, which `.gitmodules` does not name.
+    pub fn list_submodules(&self, revision: &str) -> Result<Vec<PathBuf>> {
+        let tree = self.run(&["ls-tree", "-r", "-z", revision])?;
+        let mut folders = Vec::new();
+        for entry in String::from_utf8_lossy(&tree).split('\0') {
+            if let Some((details, path)) = entry.split_once('\t')
+                && details.starts_with(SUBMODULE_MODE)
+            {
+                folders.push(PathBuf::from(path));
+            }
+        }
+        Ok(folders)
+    }
+
+    /// Like [`Repository::run`], but appends the paths to exclude, so `args` must include `--`.
+    fn run_on_graded_files(&self, args: &[&str]) -> Result<Vec<u8>> {
+        let excluded = UNGRADED_DIRS.map(|path| format!(":(exclude){path}"));
+        let mut args = args.to_vec();
+        args.extend(excluded.iter().map(String::as_str));
+        self.run(&args)
+    }
+
+    /// Runs git with `args`, and returns its output.
     fn run(&self, args: &[&str]) -> Result<Vec<u8>> {
         let temporary = tempfile::tempdir()?;
         let own_dir = temporary.path();
@@ -193,7 +218,6 @@ impl Repository {
         let mut git = git_command(own_dir);
         git.args(["--bare", "--no-replace-objects"])
             .args(args)
-            .args(UNGRADED_DIRS.map(|path| format!(":(exclude){path}")))
             .env("GIT_OBJECT_DIRECTORY", self.git_dir.join("objects"))
             .current_dir(own_dir);
         read_output(git)

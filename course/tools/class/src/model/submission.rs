@@ -102,6 +102,8 @@ pub struct LazyContents {
     pub other_copies: Arc<OnceLock<Vec<SolutionCopy>>>,
     /// The result of [`Submission::find_unused_code`].
     pub unused_code: Arc<OnceLock<Vec<String>>>,
+    /// The folder of a submodule whose files the upload lacks, if there is one.
+    pub missing_submodule: Arc<OnceLock<Option<PathBuf>>>,
     by_folder: Arc<Mutex<HashMap<String, LazyContents>>>,
 }
 
@@ -404,6 +406,14 @@ pub fn list_folder(folder: &Path) -> io::Result<Vec<PathBuf>> {
     }
     paths.sort();
     Ok(paths)
+}
+
+/// Returns the git clone that `folder` is, or that is its only entry.
+pub fn find_clone(folder: &Path) -> Option<PathBuf> {
+    match &list_folder(folder).unwrap_or_default()[..] {
+        [only] if only.join(".git").exists() => Some(only.clone()),
+        _ => folder.join(".git").exists().then(|| folder.to_path_buf()),
+    }
 }
 
 /// Returns whether `path` is a write-up or a picture.

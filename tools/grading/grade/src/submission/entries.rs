@@ -1,9 +1,9 @@
 //! Lists the files in a directory, a tar, a gzipped tar or a zip.
 //!
 //! Archives are never unpacked to disk, so a malicious name in an archive cannot become a real
-//! path. Only source files and nested archives are kept in memory.
+//! path. Only source files, lists of submodules and nested archives are kept in memory.
 
-use super::file_names::{self, is_archive, is_source_file};
+use super::file_names::{self, is_archive, is_source_file, is_submodule_list};
 use anyhow::{Result, anyhow, bail, ensure};
 use flate2::read::MultiGzDecoder;
 use handin::MAX_FILE_BYTES;
@@ -276,7 +276,7 @@ fn list_tar(archive: impl Read) -> Result<Vec<Entry>> {
             EntryType::XGlobalHeader | EntryType::Directory => continue,
             EntryType::Regular if !is_sparse => {
                 let size = tar_entry.size();
-                read_if_source_or_archive(&name, size, &mut tar_entry, &mut bytes_in_memory)?
+                read_if_needed(&name, size, &mut tar_entry, &mut bytes_in_memory)?
             }
             _ => EntryContent::NotRegularFile,
         };
@@ -306,9 +306,16 @@ fn list_zip(archive: impl Read + Seek) -> Result<Vec<Entry>> {
 
         let content = if is_symlink {
             EntryContent::NotRegularFile
+        } else if is_submodule_list(&name) {
+            // The solution does not need this file, so an unreadable one is no reason to reject it.
+            let reader = archive.by_index(index).ok();
+            let read = |mut one| read_if_needed(&name, size, &mut one, &mut bytes_in_memory).ok();
+            reader
+                .and_then(read)
+                .unwrap_or(EntryContent::Skipped { size })
         } else if is_source_file(&name) || is_archive(&name) {
             let mut reader = archive.by_index(index).map_err(describe_zip_error)?;
-            read_if_source_or_archive(&name, size, &mut reader, &mut bytes_in_memory)?
+            read_if_needed(&name, size, &mut reader, &mut bytes_in_memory)?
         } else {
             EntryContent::Skipped { size }
         };
@@ -317,17 +324,18 @@ fn list_zip(archive: impl Read + Seek) -> Result<Vec<Entry>> {
     Ok(entries)
 }
 
-/// Reads an archive entry into memory if it is a nested archive, or a source file within the size
-/// limit. Other entries are skipped. The size of an entry that is read is added to
-/// `bytes_in_memory`.
-fn read_if_source_or_archive(
+/// Reads an archive entry into memory if it is a nested archive, or a source file or a list of
+/// submodules within the size limit. Other entries are skipped. The size of an entry that is read
+/// is added to `bytes_in_memory`.
+fn read_if_needed(
     name: &str,
     size: u64,
     reader: &mut dyn Read,
     bytes_in_memory: &mut u64,
 ) -> Result<EntryContent> {
-    let is_usable_source = is_source_file(name) && size <= MAX_FILE_BYTES;
-    if !is_usable_source && !is_archive(name) {
+    let is_usable_text =
+        (is_source_file(name) || is_submodule_list(name)) && size <= MAX_FILE_BYTES;
+    if !is_usable_text && !is_archive(name) {
         return Ok(EntryContent::Skipped { size });
     }
     let mut bytes = Vec::new();

@@ -29,6 +29,11 @@ pub(super) fn is_hidden_or_backup(path: &Path) -> bool {
     name.starts_with('.') || name.ends_with('~') || path.iter().any(|part| part == ".git")
 }
 
+/// Returns whether `name` is the file in which git lists a repository's submodules.
+pub(super) fn is_submodule_list(name: &str) -> bool {
+    normalize_path(name).ends_with(".gitmodules")
+}
+
 /// Returns the last component of `path`, or an empty string if it has none.
 pub(super) fn base_name(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default();

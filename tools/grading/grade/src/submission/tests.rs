@@ -619,3 +619,20 @@ fn an_empty_dir_is_a_rejection_but_an_unreadable_path_is_an_error() {
         assert_eq!(error.to_string(), expected);
     }
 }
+
+#[test]
+fn a_submodule_is_empty_unless_its_folder_has_a_visible_file() {
+    let list = "\u{feff}[submodule \"kv\"]\r\n\tPath = \"lab 3\"\r\n\turl = ../kv\r\n";
+    for (other_file, expected) in [
+        ("labs/lab 3/raft.rs", None),
+        ("labs/lab 3/.git", Some("labs/lab 3")),
+        ("labs/lab 30/raft.rs", Some("labs/lab 3")),
+    ] {
+        let files = [("labs/.gitmodules", list), (other_file, "")];
+        let zipped = [("labs.zip", zip_files(&files))];
+        for dir in [temp_dir_with_files(&files), temp_dir_with_files(&zipped)] {
+            let found = Submission::find_empty_submodule(&[dir.path().to_path_buf()]).unwrap();
+            assert_eq!(found.as_deref(), expected.map(Path::new), "{other_file}");
+        }
+    }
+}

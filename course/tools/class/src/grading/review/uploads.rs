@@ -276,6 +276,6 @@ fn choice_line(attempt: &Attempt) -> Option<usize> {
 }
 
 /// Returns whether the instructor or the student said that `attempt` must not be graded.
-fn is_withdrawn(attempt: &Attempt) -> bool {
+pub(super) fn is_withdrawn(attempt: &Attempt) -> bool {
     attempt.verdict.as_ref().is_some_and(|one| !one.counts) || attempt.submission.is_inactive
 }
