@@ -24,6 +24,13 @@ for change; do
     missing-file) rm "$files/client.rs" ;;
     syntax-error) echo 'fn oops( {' >>"$files/raft.rs" ;;
     no-duplicate-table) edit server.rs 's/if args.id.seq <= \*last_seq/if false/' ;;
+    # Without this, it depends on chance which tests see a duplicate.
+    writes-twice)
+      edit client.rs '/let args = PutAppendArgs/,/^    }/{
+        s/self.try_servers/for _ in 0..2 { &/
+        s/^        });/& }/
+      }'
+      ;;
     always-hangs) edit client.rs "s/^    fn next_id.*/& if true { $hang }/" ;;
     # In the tests with one partition, this is the first write after it.
     hangs-after-partition)
