@@ -97,9 +97,9 @@ mutants:
 right:
 	course/check --of right
 
-# Each of the five long random checks has a short version in CI or in the full check.
+# Each of the six long checks has a short version in CI or in the full check.
 SOAK_CHECKS = tests/switches tests/planted-bugs hunt/ten-minutes class/evenings \
-  grader-faults/every-pair 'platforms/arm-*'
+  grader-faults/every-pair manual/cargo-test 'platforms/arm-*'
 
 full-check:
 	.ci/full-check $(SOAK_CHECKS)
