@@ -30,7 +30,8 @@ thread_local! {
 
 /// A channel that holds at most one value. It can be reused once that value has been received.
 pub(crate) struct Oneshot<T> {
-    /// A copy of `slot.is_some()`, so that the receiver can spin without taking the lock.
+    /// A hint that `slot` has a value, on which the receiver spins without taking the lock. The
+    /// sender sets it after unlocking, so it can be stale, which only ends the next spin early.
     is_full: AtomicBool,
     slot: Mutex<Option<T>>,
     filled: Condvar,

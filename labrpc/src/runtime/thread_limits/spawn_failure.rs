@@ -6,7 +6,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 /// The sentence that is added to a "cannot start a thread" error if other processes used up the
 /// thread limit.
-pub const OTHERS_HAVE_THEM: &str = "Other processes of the same user have taken the rest";
+pub const OTHERS_HAVE_THREADS_MESSAGE: &str =
+    "Other processes of the same user have taken the rest";
 
 /// The exit code of a process that cannot start a thread because other processes used up the limit.
 pub const OTHERS_HAVE_THREADS_CODE: i32 = 75;
@@ -30,16 +31,10 @@ static INITIAL_THREAD_ALLOWANCE: AtomicUsize = AtomicUsize::new(0);
 static BLAMED_OTHER_PROCESSES: AtomicBool = AtomicBool::new(false);
 
 /// Records the maximum number of threads that the system's limits currently leave for this process.
-/// Despite its name, this function does not enforce a limit.
 ///
 /// If starting a thread later fails well below this number, the error blames other processes.
-pub fn limit_threads(allowance: usize) {
+pub fn record_thread_allowance(allowance: usize) {
     INITIAL_THREAD_ALLOWANCE.store(allowance, Ordering::Relaxed);
-}
-
-/// Always returns `None`. It exists only so that programs that call it still compile.
-pub fn shortage() -> Option<String> {
-    None
 }
 
 /// Returns whether this process has reported that it could not start a thread because other
@@ -68,8 +63,9 @@ pub(crate) fn explain_spawn_failure() -> String {
     let allowance = INITIAL_THREAD_ALLOWANCE.load(Ordering::Relaxed);
     if threads.saturating_add(THREAD_ALLOWANCE_TOLERANCE) < allowance {
         BLAMED_OTHER_PROCESSES.store(true, Ordering::Relaxed);
-        message +=
-            &format!(" There was room for {allowance} when the test began. {OTHERS_HAVE_THEM}.");
+        message += &format!(
+            " There was room for {allowance} when the test began. {OTHERS_HAVE_THREADS_MESSAGE}."
+        );
     }
     message
 }
