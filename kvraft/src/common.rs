@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The status of a request that the leader applied.
+/// The status of a request that the leader applied. It means nothing if `wrong_leader` is set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Err {
     #[default]

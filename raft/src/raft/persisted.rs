@@ -7,9 +7,7 @@
 //! The persisted state is a sequence of labgob values, so it can be appended to:
 //!
 //! - `Some(entry)` adds an entry to the log.
-//! - `None` is followed by a *header*, which holds the term, the vote, the last included index and
-//!   term, and the index of the last entry to keep. Any entries read so far that come after that
-//!   index are deleted.
+//! - `None` is followed by a [`Header`].
 //!
 //! An entry takes at least four bytes more than its command: the entry's length, the `Some` tag,
 //! the term and the command's length.
@@ -17,6 +15,7 @@
 use super::log::{Entry, Log};
 use crate::persister::Persister;
 use labgob::{Bytes, LabDecoder, LabEncoder};
+use serde::{Deserialize, Serialize};
 
 /// When a new header is needed, a log with at most this many entries is rewritten in full. For a
 /// longer log, only the change is appended.
@@ -25,6 +24,18 @@ const MAX_REWRITTEN_ENTRIES: usize = 1000;
 /// A log whose commands total more than this is not rewritten either. Each vote needs a new header,
 /// and if it took longer than an election timeout, no election would ever succeed.
 const MAX_REWRITTEN_BYTES: usize = 1 << 20;
+
+/// The persistent state other than the entries. Each header replaces the previous one. The order of
+/// the fields is part of the stored format.
+#[derive(Serialize, Deserialize)]
+struct Header {
+    current_term: u64,
+    voted_for: Option<usize>,
+    last_included_index: usize,
+    last_included_term: u64,
+    /// A reader keeps the preceding entries up to this index, and deletes the rest.
+    last_kept: usize,
+}
 
 /// A summary of the persister's contents, used to work out which changes still need saving.
 #[derive(Default)]
@@ -125,19 +136,13 @@ impl PersistedState {
                 log.push(entry);
                 continue;
             }
-            let (term, vote, last_included_index, last_included_term, last_kept): (
-                _,
-                _,
-                _,
-                _,
-                usize,
-            ) = d.decode_next()?;
-            persisted.current_term = term;
-            persisted.voted_for = vote;
-            if log.last_included() != (last_included_index, last_included_term) {
-                log = Log::after_snapshot(last_included_index, last_included_term);
+            let header: Header = d.decode_next()?;
+            persisted.current_term = header.current_term;
+            persisted.voted_for = header.voted_for;
+            if log.last_included() != (header.last_included_index, header.last_included_term) {
+                log = Log::after_snapshot(header.last_included_index, header.last_included_term);
             }
-            log.truncate(last_kept + 1);
+            log.truncate(header.last_kept + 1);
         }
         persisted.mark_persisted(persisted.current_term, persisted.voted_for, &log);
         Ok((persisted, log))
@@ -151,22 +156,20 @@ fn is_short(log: &Log) -> bool {
     log.len() <= MAX_REWRITTEN_ENTRIES && command_sizes.sum::<usize>() <= MAX_REWRITTEN_BYTES
 }
 
-/// Encodes a header. A reader keeps the preceding entries up to index `last_kept` and deletes the
-/// rest.
+/// Encodes a [`Header`], with the `None` that precedes it.
 fn encode_header(term: u64, vote: Option<usize>, log: &Log, last_kept: usize) -> Vec<u8> {
     let (last_included_index, last_included_term) = log.last_included();
+    let header = Header {
+        current_term: term,
+        voted_for: vote,
+        last_included_index,
+        last_included_term,
+        last_kept,
+    };
     let mut bytes = Vec::new();
     let mut e = LabEncoder::new(&mut bytes);
     e.encode(&None::<Entry>)
-        .and_then(|()| {
-            e.encode(&(
-                term,
-                vote,
-                last_included_index,
-                last_included_term,
-                last_kept,
-            ))
-        })
+        .and_then(|()| e.encode(&header))
         .unwrap_or_else(|e| panic!("raft: persist: {e}"));
     bytes
 }
