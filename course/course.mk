@@ -29,7 +29,7 @@ help-course: help-students
 	@echo "  make bench             Measure the libraries, and compare the tools with BASE=commit."
 	@echo "  make memory            Run make cost with and without snapshots."
 	@echo "  make compare           Also benchmarks: PART=rpc or ops against Go, and PART=store"
-	@echo "                         against etcd and Redis."
+	@echo "                         against etcd and Redis. MODEL_ANSWER=1 runs the model answer against Go."
 	@echo "  make bench-porcupine   Compare the linearizability checker with PORCUPINE=path (3 min)."
 
 .PHONY: help-course lab2.tar lab3.tar assessment gradescope
@@ -111,7 +111,8 @@ bench-porcupine:
 	@$(QUIET_CARGO) run --release --package bench -- porcupine "$(PORCUPINE)"
 
 ifeq ($(PART),store)
-RUN_COMPARISON = @course/benchmarks/store $(COMPARE)
+RUN_COMPARISON = $(if $(call IS_ON,MODEL_ANSWER),$(error \
+  PART=store runs only the solution in raft and kvraft. Omit MODEL_ANSWER),@course/benchmarks/store $(COMPARE))
 endif
 
 bench:

@@ -6,12 +6,14 @@
 //! | `suite.rs` | the tests that a part has in both labs |
 //! | `go_lab.rs` | finds the Go lab, and builds a copy of it |
 //! | `rust_lab.rs` | builds the Rust tests |
+//! | `model_answer.rs` | makes a workspace that has the model answer |
 //! | `runner.rs` | runs and measures one test |
 //! | `test_output.rs` | reads what a test printed |
 //! | `table.rs` | formats the results |
 #![forbid(unsafe_code)]
 
 mod go_lab;
+mod model_answer;
 mod runner;
 mod rust_lab;
 mod suite;
@@ -47,6 +49,9 @@ struct Options {
         hide_default_value = true
     )]
     only: String,
+    /// Run the instructors' model answer instead of the solution in raft and kvraft
+    #[arg(long)]
+    model_answer: bool,
     /// How to build the Rust code; dev is the build of `cargo test`
     #[arg(long, value_enum, default_value = "dev")]
     profile: Profile,
@@ -115,7 +120,14 @@ fn compare(options: &Options) -> Result<()> {
         options.go_lab
     );
     let go_tests = go_lab.build(&suite, &work)?;
-    let rust_tests = RustTests::build(&root, &suite, options.profile)?;
+    let rust_tests = if options.model_answer {
+        let workspace = model_answer::link_workspace(&root, &work)?;
+        // In a shared CARGO_TARGET_DIR, cargo would take one solution's build for the other's.
+        let target_dir = workspace.join("target");
+        RustTests::build(&workspace, Some(&target_dir), &suite, options.profile)?
+    } else {
+        RustTests::build(&root, None, &suite, options.profile)?
+    };
     let runner = Runner::new(work, Duration::from_secs(options.timeout.into()))?;
 
     let mut rows = Vec::new();
@@ -155,7 +167,12 @@ fn compare(options: &Options) -> Result<()> {
     if format != Format::Csv {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let profile = options.profile.name();
-        println!("\n{cores} cores; {go_version}; Rust in cargo's {profile} profile\n");
+        let rust = if options.model_answer {
+            "Rust (the model answer)"
+        } else {
+            "Rust"
+        };
+        println!("\n{cores} cores; {go_version}; {rust} in cargo's {profile} profile\n");
     }
     print!("{}", table::format_table(&rows, format));
     if format != Format::Summary && !runner.has_gnu_time {

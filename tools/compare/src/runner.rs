@@ -124,6 +124,8 @@ impl Runner {
                 command.env_remove(name);
             }
         }
+        // A Rust test's failure quotes source lines from the workspace that this variable names.
+        command.env("CARGO_MANIFEST_DIR", test.folder);
         let started = Instant::now();
         let mut child = command
             .args(&test.arguments)

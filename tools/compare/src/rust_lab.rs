@@ -31,7 +31,13 @@ pub struct RustTests {
 }
 
 impl RustTests {
-    pub fn build(root: &Path, suite: &Suite, profile: Profile) -> Result<RustTests> {
+    /// Builds the workspace at `root`. `target_dir` overrides cargo's configured build folders.
+    pub fn build(
+        root: &Path,
+        target_dir: Option<&Path>,
+        suite: &Suite,
+        profile: Profile,
+    ) -> Result<RustTests> {
         let is_benchmark = suite.workload.is_some();
         let target = if is_benchmark { "ours" } else { "test_test" };
         let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
@@ -49,6 +55,10 @@ impl RustTests {
         }
         if let Profile::Release = profile {
             cargo.arg("--release");
+        }
+        if let Some(folder) = target_dir {
+            cargo.env("CARGO_TARGET_DIR", folder);
+            cargo.env("CARGO_BUILD_BUILD_DIR", folder);
         }
         let output = cargo
             .arg("--message-format=json-render-diagnostics")
