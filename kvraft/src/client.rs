@@ -17,6 +17,11 @@ use std::time::Duration;
 /// to finish.
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 
+/// How many calls to the last known leader may fail before a clerk tries the other servers. On the
+/// tests' unreliable network, two calls in a row fail for one operation in 28, and four for one in
+/// 770.
+const MAX_LEADER_ATTEMPTS: usize = 4;
+
 /// A client of the service. It runs one operation at a time.
 pub struct Clerk {
     servers: Vec<ClientEnd>,
@@ -101,21 +106,22 @@ impl Clerk {
         args: &impl Serialize,
         is_done: fn(&R) -> bool,
     ) -> R {
-        // One lost message does not mean that the leader changed, so retry the same server once.
-        let mut may_retry = true;
+        // A lost message does not mean that the leader changed.
+        let mut attempts_left = MAX_LEADER_ATTEMPTS;
         loop {
             let mut reply = R::default();
             let arrived = self.servers[self.leader].call(svc_meth, args, &mut reply);
             if arrived && is_done(&reply) {
                 return reply;
             }
-            if arrived || !may_retry {
+            attempts_left -= 1;
+            if arrived || attempts_left == 0 {
+                attempts_left = 1;
                 self.leader = (self.leader + 1) % self.servers.len();
                 if self.leader == 0 {
                     sleep(RETRY_DELAY);
                 }
             }
-            may_retry = false;
         }
     }
 }
