@@ -118,9 +118,9 @@ function findPlaybackStops() {
   let windowEnd = -1;
   for (const [position, event] of events.entries()) {
     const { t } = event;
-    // If these two shared a stop, InstallSnapshot would have arrived before it could be seen.
-    const isSnapshotAfterMessage = event.snapshot && events[position - 1]?.flight;
-    if (t > windowEnd || isSnapshotAfterMessage) {
+    // If these two shared a stop, the message would have arrived before it could be seen.
+    const isEffectOfMessage = (event.snapshot || event.isReturn) && events[position - 1]?.flight;
+    if (t > windowEnd || isEffectOfMessage) {
       windowEnd = t + STOP_WINDOW_FLIGHTS * typicalFlightMicros;
       stops.push({ t, events: [] });
     }
