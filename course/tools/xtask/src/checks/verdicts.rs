@@ -106,7 +106,7 @@ fn grade(
          --time simulated --part {part} --tests {tests} --first-seed {first_seed} {seeds...}"
     );
     let mut process = context.start(command.env("CARGO_TARGET_DIR", lab.join("target")))?;
-    // This also fails if the submission is rejected, in which case equal scores would prove nothing.
+    // This also fails if the submission is rejected, because equal zeros would prove nothing.
     process.wait_for_line("simulating the tests")?;
     let usage = usage::measure_until_exit(&mut process)?;
     let scores = match process.output()?.json_lines().pop() {
