@@ -3,10 +3,10 @@
 //! No handle here is inheritable, so a child that another thread starts cannot keep a pipe open. A
 //! child gets its ends only as standard streams, which std passes on while it holds a lock.
 
-pub use crate::os::types::StdinEvent;
-use std::os::windows::io::{BorrowedHandle as BorrowedFd, OwnedHandle as OwnedFd};
+pub use std::os::windows::io::{BorrowedHandle as BorrowedFd, OwnedHandle as OwnedFd};
 
 use super::status::{check_status, own_handle};
+use crate::os::types::StdinEvent;
 use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{ErrorKind, Read, Result};
