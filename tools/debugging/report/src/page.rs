@@ -137,6 +137,8 @@ fn log_lines_around(log: &LogBuffer, time: Duration) -> Range<usize> {
 /// because building a [`Value`] first would triple their cost.
 #[derive(Serialize)]
 struct ReportData<'a> {
+    #[serde(flatten)]
+    rest: Value,
     lanes: &'a [Lane],
     messages: &'a RpcTable,
     /// The term and the command of all distinct log entries.
@@ -145,8 +147,6 @@ struct ReportData<'a> {
     logs: &'a [LogChange],
     /// The changes to the leaders' nextIndex and matchIndex.
     progress: &'a [ProgressChange],
-    #[serde(flatten)]
-    rest: Value,
 }
 
 /// Returns the JSON of the [`ReportData`].
