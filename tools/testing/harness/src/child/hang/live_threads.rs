@@ -46,8 +46,10 @@ fn list_simulated(threads: &[ThreadInfo]) -> (Vec<ThreadEntry>, usize) {
     for thread in threads.iter().skip(1) {
         if crashed.binary_search(&thread.id).is_err() {
             let name = sim::describe_thread(thread.id).unwrap_or("unnamed thread".to_string());
-            if !name.starts_with(POOL_THREAD_PREFIX) {
-                entries.push(new_entry(thread, parse_task_name(name)));
+            let task = parse_task_name(name);
+            // An idle thread of the pool has the number of the server that started it.
+            if !thread_groups::task_name_without_server(&task).starts_with(POOL_THREAD_PREFIX) {
+                entries.push(new_entry(thread, task));
             }
         }
     }
