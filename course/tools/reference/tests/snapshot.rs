@@ -1,6 +1,6 @@
-//! Step-by-step tests of the reference solution's snapshots (Figure 13). They check how one server
-//! reacts to its leader, its followers and its service when messages arrive in orders that random
-//! failures rarely produce.
+//! Step-by-step tests of the reference solution's snapshots (Figure 13) and flow control. They
+//! check how one server reacts to its leader, its followers and its service when messages arrive in
+//! orders that random failures rarely produce.
 //!
 //! The tests need private items of the `raft` crate, such as its RPC types, which a student's
 //! solution may not have. They therefore compile its sources as modules of their own.
@@ -46,6 +46,11 @@ const TESTS: &[harness::Test] = &harness::tests! {
     vote_does_not_rewrite_a_large_entry
     leader_needs_a_majority_to_win_and_to_stay
     snapshots_go_one_at_a_time_to_live_followers_only
+    new_entries_do_not_wait_for_a_slow_reply
+    lossy_link_gets_a_bounded_pipeline
+    follower_that_is_far_behind_gets_no_pipeline
+    large_batch_is_repeated_only_after_a_loss_and_a_reply
+    heartbeats_are_empty_while_a_snapshot_is_in_flight
     a_large_snapshot_does_not_block_agreement
 };
 
@@ -547,6 +552,22 @@ impl SteppedServer {
         }
     }
 
+    /// Creates a leader whose first heartbeats all followers have accepted.
+    fn new_leader() -> SteppedServer {
+        let mut server = SteppedServer::new();
+        server.advance_clock(600);
+        server.reply_from([1, 2, 3, 4], Some(true));
+        server.reply_from([1, 2, 3, 4], Some(true));
+        server
+    }
+
+    /// Starts a small command and steps the server. Returns the receiver and kind of each request
+    /// that it sends.
+    fn start_command(&mut self) -> Vec<(usize, &'static str)> {
+        self.rf.start(&0_usize);
+        self.advance_clock(0)
+    }
+
     /// Advances the clock by `ms` milliseconds and steps the server. Returns the receiver and kind
     /// of each request that it sends.
     fn advance_clock(&mut self, ms: u64) -> Vec<(usize, &'static str)> {
@@ -675,6 +696,65 @@ fn snapshots_go_one_at_a_time_to_live_followers_only() {
     server.reply_from([3], Some(true));
     server.rf.start(&2_usize);
     assert!(server.advance_clock(0).contains(&(3, "append")));
+}
+
+fn to_all_followers(kind: &str) -> [(usize, &str); 4] {
+    [1, 2, 3, 4].map(|peer| (peer, kind))
+}
+
+fn new_entries_do_not_wait_for_a_slow_reply() {
+    let mut server = SteppedServer::new_leader();
+    assert_eq!(server.start_command(), to_all_followers("append"));
+    assert_eq!(server.start_command(), []);
+    assert_eq!(server.advance_clock(20), to_all_followers("append"));
+    assert_eq!(server.advance_clock(20), [], "there is nothing new to send");
+    // The second request overtakes the first.
+    server.reply_from([1, 2], Some(true));
+    assert_eq!(server.rf.take_committed().len(), 2);
+}
+
+fn lossy_link_gets_a_bounded_pipeline() {
+    let mut server = SteppedServer::new_leader();
+    server.start_command();
+    assert_eq!(server.reply_from([1], None), [], "the link was not lossy");
+    assert_eq!(server.advance_clock(20), [(1, "append")]);
+    assert_eq!(server.reply_from([1], None), [(1, "append")]);
+    assert_eq!(server.start_command(), to_all_followers("append"));
+    for _ in 5..=8 {
+        assert_eq!(server.start_command(), [(1, "append")]);
+    }
+    assert_eq!(server.start_command(), [], "eight requests have no reply");
+    assert_eq!(server.reply_from([1], Some(true)), [(1, "append")]);
+}
+
+fn follower_that_is_far_behind_gets_no_pipeline() {
+    let mut server = SteppedServer::new_leader();
+    for _ in 0..33 {
+        server.start_command();
+    }
+    assert_eq!(server.advance_clock(99), []);
+}
+
+fn large_batch_is_repeated_only_after_a_loss_and_a_reply() {
+    let mut server = SteppedServer::new_leader();
+    server.rf.start(&"x".repeat(64 << 10));
+    assert_eq!(server.advance_clock(0), to_all_followers("append"));
+    assert_eq!(server.advance_clock(100), to_all_followers("heartbeat"));
+    assert_eq!(server.reply_from([1], Some(true)), []);
+    // Now the large batch is lost.
+    assert_eq!(server.reply_from([1], None), [(1, "heartbeat")]);
+    assert_eq!(server.reply_from([1], Some(true)), [(1, "append")]);
+}
+
+fn heartbeats_are_empty_while_a_snapshot_is_in_flight() {
+    let mut server = SteppedServer::new_leader();
+    server.start_command();
+    server.reply_from([1, 2], Some(true));
+    assert_eq!(server.rf.take_committed().len(), 1);
+    server.rf.snapshot(1, encode_index(1));
+    assert_eq!(server.reply_from([3], Some(false)), [(3, "snapshot")]);
+    server.start_command();
+    assert!(server.advance_clock(100).contains(&(3, "heartbeat")));
 }
 
 /// One server in a cluster of three. Its applied messages queue up until the test reads them.
