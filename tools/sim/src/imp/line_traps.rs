@@ -160,7 +160,9 @@ extern "C" fn handle_sigtrap(_signal: c_int, _info: *mut libc::siginfo_t, contex
     {
         let trap = &all.traps[position];
         trap.write(trap.original);
-        let is_locked = current_in_any_mode().is_some_and(lock_owners::holds_any_lock);
+        // SAFETY: the current thread is live.
+        let holds_any_lock = |me| unsafe { lock_owners::holds_any_lock(me) };
+        let is_locked = current_in_any_mode().is_some_and(holds_any_lock);
         trap.was_locked.store(is_locked, Relaxed);
         all.hits[all.hit_count.fetch_add(1, Relaxed)].store(position, Relaxed);
     } else {

@@ -7,6 +7,8 @@
 //!
 //! If the search fails, lock owners are simply unknown. They are always unknown for std's locks,
 //! which keep no such information.
+//!
+//! A thread has TLS only while it is *live*, which means that it has started and has not exited.
 
 use super::address_space::ARENA_RANGE;
 use super::thread::Thread;
@@ -43,17 +45,23 @@ const PROBE_VEC_CAPACITY: usize = 8;
 /// Reads the word at `offset` from the thread pointer of `thread`.
 ///
 /// # Safety
-/// The word must lie in the executable's TLS segment.
+/// The word must lie in the executable's TLS segment, and the thread must be live.
 unsafe fn read_tls_word(thread: &Thread, offset: isize) -> usize {
     let address = thread.context.thread_pointer().wrapping_add_signed(offset);
-    // SAFETY: the caller guarantees that the offset is valid. The thread has started, so its TLS
+    // SAFETY: the caller guarantees that the offset is valid. The thread is live, so its TLS
     // exists, and it cannot run concurrently, because the calling thread is the running thread.
     unsafe { with_exposed_provenance::<usize>(address).read_volatile() }
 }
 
 /// Returns the offset of the only word in the thread's TLS that satisfies `predicate`. Returns
 /// `None` if no word or several words satisfy it.
-fn find_unique_tls_word(thread: &Thread, predicate: &dyn Fn(usize) -> bool) -> Option<isize> {
+///
+/// # Safety
+/// The thread must be live.
+unsafe fn find_unique_tls_word(
+    thread: &Thread,
+    predicate: &dyn Fn(usize) -> bool,
+) -> Option<isize> {
     let offsets = TlsSegment::for_executable()
         .offset_range()
         .step_by(WORD_BYTES);
@@ -68,19 +76,26 @@ fn find_unique_tls_word(thread: &Thread, predicate: &dyn Fn(usize) -> bool) -> O
 ///
 /// `holder` must hold the locks at the addresses `locks`, and must have taken them in that order.
 /// `waiter` must be parked on `futex`, waiting for the first lock.
-pub(super) fn discover_parking_lot_tls_offsets(
+///
+/// # Safety
+/// Both threads must be live.
+pub(super) unsafe fn discover_parking_lot_tls_offsets(
     holder: &Thread,
     locks: [usize; PROBE_LOCK_COUNT],
     waiter: &Thread,
     futex: usize,
 ) {
-    if let Some(layout) = search_for_parking_lot_tls_offsets(holder, locks, waiter, futex) {
+    // SAFETY: the caller guarantees that both threads are live.
+    let layout = unsafe { search_for_parking_lot_tls_offsets(holder, locks, waiter, futex) };
+    if let Some(layout) = layout {
         // An error only means that the layout is already known.
         let _ = PARKING_LOT_TLS_OFFSETS.set(layout);
     }
 }
 
-fn search_for_parking_lot_tls_offsets(
+/// # Safety
+/// Both threads must be live.
+unsafe fn search_for_parking_lot_tls_offsets(
     holder: &Thread,
     locks: [usize; PROBE_LOCK_COUNT],
     waiter: &Thread,
@@ -95,7 +110,8 @@ fn search_for_parking_lot_tls_offsets(
         // mapped in chunks that are much larger than this list.
         unsafe { list.read_volatile() == locks }
     };
-    let held_locks_pointer = find_unique_tls_word(holder, &points_to_lock_list)?;
+    // SAFETY: the caller guarantees that the holder is live.
+    let held_locks_pointer = unsafe { find_unique_tls_word(holder, &points_to_lock_list) }?;
 
     // The length and the capacity are on either side of the data pointer, in an unspecified order.
     let before = held_locks_pointer - WORD_BYTES as isize;
@@ -108,7 +124,8 @@ fn search_for_parking_lot_tls_offsets(
         _ => return None,
     };
 
-    let awaited_lock = find_unique_tls_word(waiter, &|word| word == locks[0])?;
+    // SAFETY: the caller guarantees that the waiter is live.
+    let awaited_lock = unsafe { find_unique_tls_word(waiter, &|word| word == locks[0]) }?;
     let futex = futex.wrapping_sub(waiter.context.thread_pointer()) as isize;
     let is_futex_in_tls = TlsSegment::for_executable().offset_range().contains(&futex);
     is_futex_in_tls.then_some(ParkingLotTlsOffsets {
@@ -121,7 +138,10 @@ fn search_for_parking_lot_tls_offsets(
 
 /// Given a thread that is blocked on `futex`, returns the address of the lock that it is waiting
 /// for. Returns `None` if the futex does not belong to parking_lot.
-pub(super) fn awaited_lock(thread: &Thread, futex: usize) -> Option<usize> {
+///
+/// # Safety
+/// The thread must be live.
+pub(super) unsafe fn awaited_lock(thread: &Thread, futex: usize) -> Option<usize> {
     let layout = PARKING_LOT_TLS_OFFSETS.get()?;
     let parking_lot_futex = thread
         .context
@@ -134,9 +154,11 @@ pub(super) fn awaited_lock(thread: &Thread, futex: usize) -> Option<usize> {
     Some(unsafe { read_tls_word(thread, layout.awaited_lock) })
 }
 
-/// Returns whether `thread` holds any parking_lot lock. The thread must have started and must not
-/// have exited.
-pub(super) fn holds_any_lock(thread: &Thread) -> bool {
+/// Returns whether `thread` holds any parking_lot lock.
+///
+/// # Safety
+/// The thread must be live.
+pub(super) unsafe fn holds_any_lock(thread: &Thread) -> bool {
     let Some(layout) = PARKING_LOT_TLS_OFFSETS.get() else {
         return false;
     };
@@ -144,9 +166,11 @@ pub(super) fn holds_any_lock(thread: &Thread) -> bool {
     unsafe { read_tls_word(thread, layout.held_locks_len) > 0 }
 }
 
-/// Returns whether `thread` holds the lock at the address `lock`. The thread must have started and
-/// must not have exited.
-pub(super) fn holds_lock(thread: &Thread, lock: usize) -> bool {
+/// Returns whether `thread` holds the lock at the address `lock`.
+///
+/// # Safety
+/// The thread must be live.
+pub(super) unsafe fn holds_lock(thread: &Thread, lock: usize) -> bool {
     let Some(layout) = PARKING_LOT_TLS_OFFSETS.get() else {
         return false;
     };

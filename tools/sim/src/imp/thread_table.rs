@@ -106,6 +106,22 @@ impl ThreadEntry {
     pub(crate) fn is_alive(&self) -> bool {
         self.state != ThreadState::Exited
     }
+
+    fn has_tls(&self) -> bool {
+        self.is_alive() && self.thread.has_started()
+    }
+
+    /// Returns whether the thread holds any parking_lot lock.
+    pub(crate) fn holds_any_lock(&self) -> bool {
+        // SAFETY: the thread has started and has not exited.
+        self.has_tls() && unsafe { lock_owners::holds_any_lock(self.thread) }
+    }
+
+    /// Returns whether the thread holds the parking_lot lock at the address `lock`.
+    fn holds_lock(&self, lock: usize) -> bool {
+        // SAFETY: the thread has started and has not exited.
+        self.has_tls() && unsafe { lock_owners::holds_lock(self.thread, lock) }
+    }
 }
 
 /// Identifies one wait for a lock, and the thread that is responsible for it.
@@ -217,12 +233,8 @@ impl ThreadTable {
         if let ThreadState::Joining(target) = state {
             self.entries[target].joiner = Some(id);
         }
-        // The first two conditions are cheap, and rarely both hold.
-        let thread = self.get(id).thread;
-        if let ThreadState::WaitingOnFutex(futex) = state
-            && lock_owners::awaited_lock(thread, futex).is_some()
-            && lock_owners::holds_any_lock(thread)
-        {
+        // These conditions are cheap, and rarely both hold.
+        if self.awaited_lock(id).is_some() && self.get(id).holds_any_lock() {
             self.mark_lock_cycle(id);
         }
     }
@@ -253,25 +265,25 @@ impl ThreadTable {
     /// has thousands of threads.
     pub(crate) fn threads_holding_locks(&self) -> Vec<&'static Thread> {
         self.iter()
-            .filter(|entry| entry.is_alive())
+            .filter(|entry| entry.holds_any_lock())
             .map(|entry| entry.thread)
-            .filter(|thread| thread.has_started() && lock_owners::holds_any_lock(thread))
             .collect()
     }
 
-    /// Returns the address of the parking_lot lock or condition variable that thread `id` waits for.
+    /// Returns the address of the parking_lot lock or condition variable that thread `id` awaits.
     fn awaited_lock(&self, id: usize) -> Option<usize> {
         let ThreadState::WaitingOnFutex(futex) = self.get(id).state else {
             return None;
         };
-        lock_owners::awaited_lock(self.get(id).thread, futex)
+        // SAFETY: a blocked thread has started and has not exited.
+        unsafe { lock_owners::awaited_lock(self.get(id).thread, futex) }
     }
 
     fn lock_holder_among(&self, candidates: &[&Thread], id: usize) -> Option<usize> {
         let lock = self.awaited_lock(id)?;
         candidates
             .iter()
-            .find(|candidate| lock_owners::holds_lock(candidate, lock))
+            .find(|candidate| self.get(candidate.id).holds_lock(lock))
             .map(|holder| holder.id)
     }
 

@@ -98,7 +98,11 @@ pub(crate) fn probe_parking_lot_tls(me: &Thread, held_locks: [usize; PROBE_LOCK_
     with_simulation(|sim| {
         for entry in sim.threads.iter() {
             if let ThreadState::WaitingOnFutex(futex) = entry.state {
-                lock_owners::discover_parking_lot_tls_offsets(me, held_locks, entry.thread, futex);
+                let waiter = entry.thread;
+                // SAFETY: one thread is running and the other is blocked, so both are live.
+                unsafe {
+                    lock_owners::discover_parking_lot_tls_offsets(me, held_locks, waiter, futex);
+                }
             }
         }
     });

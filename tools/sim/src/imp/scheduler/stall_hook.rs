@@ -5,7 +5,7 @@ use super::switching::apply_decision;
 use crate::imp::preemption_points::{self, PointSubscriber};
 use crate::imp::thread::Thread;
 use crate::imp::thread_table::ThreadState;
-use crate::imp::{lock_owners, unsimulated};
+use crate::imp::unsimulated;
 use crate::options::{PointVisit, StallDecision, StallHook};
 use crate::strategy::policy::PreemptionPoint;
 
@@ -21,7 +21,7 @@ pub(crate) fn set_stall_hook(hook: Option<StallHook>) {
 /// Stalls the calling thread if the hook asks for that at `point`.
 pub(super) fn consult_stall_hook(me: &'static Thread, point: PreemptionPoint) {
     let (hook, holds_lock) =
-        with_simulation(|sim| (sim.stall_hook, lock_owners::holds_any_lock(me)));
+        with_simulation(|sim| (sim.stall_hook, sim.threads.get(me.id).holds_any_lock()));
     let visit = PointVisit {
         point: point.id,
         is_reacquire: point.is_reacquire,
