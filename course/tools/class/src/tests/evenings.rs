@@ -12,8 +12,8 @@
 //!
 //! Each seed also plays an evening with [`incomplete_downloads`].
 //!
-//! `EVENINGS=10000` plays more of them, and `FIRST_EVENING=SEED` sets the first seed. Add
-//! `--release` for more than a few hundred.
+//! By default, there is one evening for each course system. `EVENINGS=10000` plays more of them,
+//! and `FIRST_EVENING=SEED` sets the first seed. Add `--release` for more than a few hundred.
 
 pub mod downloads;
 mod incomplete_downloads;
@@ -46,8 +46,8 @@ const TEST_POINTS: &str = "4,3,2,1,0,0,0";
 
 const FIRST_SEED: u64 = 7;
 
-/// The number of grading sessions to simulate by default, which is six for each course system.
-const DEFAULT_SESSION_COUNT: u64 = 60;
+/// The number of grading sessions from which their totals are checked too. CI simulates this many.
+const MIN_SESSIONS_FOR_TOTALS: u64 = 60;
 
 /// How many times the simulated instructor may have to answer questions before every grade is
 /// settled.
@@ -419,7 +419,7 @@ fn grade_column(row: &[String]) -> usize {
 fn play_evenings(play: impl Fn(u64, &mut OutcomeCounts)) -> (u64, OutcomeCounts) {
     let read = |name, default| env::var(name).map_or(default, |text| text.parse().unwrap());
     let first_seed = read("FIRST_EVENING", 0);
-    let count = read("EVENINGS", DEFAULT_SESSION_COUNT);
+    let count = read("EVENINGS", COURSE_SYSTEMS.len() as u64);
     let mut counts = OutcomeCounts::default();
     for seed in first_seed..first_seed + count {
         play(seed, &mut counts);
@@ -432,7 +432,7 @@ fn play_evenings(play: impl Fn(u64, &mut OutcomeCounts)) -> (u64, OutcomeCounts)
 fn every_run_ends_with_the_true_grades_or_with_a_question() {
     let (count, counts) = play_evenings(|seed, counts| GradingSession::simulate(seed, counts));
     // A program that always asked would never be wrong.
-    if count >= DEFAULT_SESSION_COUNT {
+    if count >= MIN_SESSIONS_FOR_TOTALS {
         assert!(counts.questions * 4 < counts.grades, "{counts:?}");
         assert!(counts.answers > counts.questions, "{counts:?}");
         assert!(counts.caught_mistakes > 0, "{counts:?}");

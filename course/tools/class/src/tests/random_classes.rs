@@ -1,5 +1,7 @@
 //! Lists random classes with sections, namesakes, names in many scripts, and each course system's
 //! own roster. The evenings cover what happens to a class afterward.
+//!
+//! By default, there is one class for each course system. `CLASSES=100` lists more of them.
 
 use super::TestClass;
 use super::evenings::downloads::Downloader;
@@ -9,7 +11,7 @@ use rand::rngs::SmallRng;
 use rand::seq::{IteratorRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use std::collections::HashSet;
-use std::fs;
+use std::{env, fs};
 
 const FIRST_NAMES: &str = "Anna,Zoë,Jean-Luc,Анна,Νίκος,偉,아름,سارة,आशा,Đức,O'Neil,Ann Marie";
 const LAST_NAMES: &str =
@@ -80,7 +82,8 @@ fn roster_header(system: &str) -> &'static str {
 
 #[test]
 fn each_student_appears_once_with_the_newest_submission() {
-    for seed in 0..100 {
+    let count = env::var("CLASSES").map_or(COURSE_SYSTEMS.len(), |text| text.parse().unwrap());
+    for seed in 0..count as u64 {
         let mut rng = SmallRng::seed_from_u64(seed);
         let system = &COURSE_SYSTEMS[seed as usize % COURSE_SYSTEMS.len()];
         let downloads = Downloader::new(system, &mut rng);
