@@ -10,15 +10,26 @@ use lab::{Lab, STUDENT_FILES};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Returns the warnings about the submission for `lab`, or "" if there are none.
-pub fn warnings(builder: &Builder, lab: Lab) -> String {
-    let text = find_warnings(builder, lab).unwrap_or_else(|error| {
-        format!("warning: cannot check the rules for submissions: {error:#}\n\n")
-    });
-    harness::wrap_message(&text)
+/// The warnings about a submission.
+#[derive(Default)]
+pub struct Warnings {
+    /// The text to print, which is empty if there are no warnings.
+    pub text: String,
+    /// Whether `make handin` is certain to reject the code.
+    pub is_rejected: bool,
 }
 
-fn find_warnings(builder: &Builder, lab: Lab) -> Result<String> {
+/// Returns the warnings about the submission for `lab`.
+pub fn warnings(builder: &Builder, lab: Lab) -> Warnings {
+    let mut warnings = find_warnings(builder, lab).unwrap_or_else(|error| Warnings {
+        text: format!("warning: cannot check the rules for submissions: {error:#}\n\n"),
+        is_rejected: false,
+    });
+    warnings.text = harness::wrap_message(&warnings.text);
+    warnings
+}
+
+fn find_warnings(builder: &Builder, lab: Lab) -> Result<Warnings> {
     let cache = std::env::current_exe()?.with_file_name("next-handout");
     let Some(changed) = handout::changed_files(builder.workspace(), &cache)? else {
         return check_rules(builder, lab);
@@ -28,11 +39,13 @@ fn find_warnings(builder: &Builder, lab: Lab) -> Result<String> {
         files.any(|file| path == Path::new(file.path))
     };
     let (submitted, given): (Vec<_>, Vec<_>) = changed.into_iter().partition(is_submitted);
-    let mut text = describe_changes_to_given_files(&given);
-    if !submitted.is_empty() {
-        text += &check_rules(builder, lab)?;
-    }
-    Ok(text)
+    let mut warnings = if submitted.is_empty() {
+        Warnings::default()
+    } else {
+        check_rules(builder, lab)?
+    };
+    warnings.text = describe_changes_to_given_files(&given) + &warnings.text;
+    Ok(warnings)
 }
 
 /// Only a second build could tell whether the code needs these changes, so this states a condition.
@@ -49,18 +62,21 @@ fn describe_changes_to_given_files(paths: &[PathBuf]) -> String {
     )
 }
 
-fn check_rules(builder: &Builder, lab: Lab) -> Result<String> {
+fn check_rules(builder: &Builder, lab: Lab) -> Result<Warnings> {
     let output = Command::new(builder.build_tool_once("handin")?)
         .args(["--check", lab.number()])
         .current_dir(builder.workspace())
         .output()
         .context("cannot start handin")?;
     if output.status.success() {
-        return Ok(String::new());
+        return Ok(Warnings::default());
     }
     let mut text = "warning: `make handin` would reject your code\n".to_string();
     for line in String::from_utf8_lossy(&output.stderr).lines() {
         text += &format!("  {line}\n");
     }
-    Ok(text + "\n")
+    Ok(Warnings {
+        text: text + "\n",
+        is_rejected: true,
+    })
 }
