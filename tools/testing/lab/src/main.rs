@@ -95,7 +95,7 @@ fn cargo_test_arguments(part: Option<LabPart>) -> String {
 fn list_hunts(part: Option<LabPart>) -> Result<String, Box<dyn Error>> {
     let parts = match part {
         Some(part) => vec![part],
-        None => vec![LabPart::Lab2, LabPart::Lab3],
+        None => lab::written_parts(&lab::workspace_root()?),
     };
     let lines: Result<Vec<_>, _> = parts.into_iter().map(hunt_command_arguments).collect();
     Ok(lines?.join("\n"))

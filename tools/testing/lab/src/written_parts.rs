@@ -1,5 +1,5 @@
-//! Guesses from the text of the student's code which parts have been started. This remains only for
-//! released programs. `make hunt` runs the code instead (tools/hunt/kvraft/src/probes.rs).
+//! Guesses from the text of the student's code which parts have been started. `make hunt` asks
+//! only if the service does not compile, and otherwise runs it (tools/hunt/kvraft/src/probes.rs).
 
 use crate::part::LabPart;
 use crate::source_versions::SourceVersions;
