@@ -22,7 +22,7 @@ use std::time::Duration;
 const DEFAULT_SEEDS_PER_TEST: u32 = 10;
 
 /// The default number of seeds for a test that is slow to simulate ([`GradedTest::is_long`]).
-const DEFAULT_SEEDS_PER_SLOW_TEST: u32 = 1;
+const DEFAULT_SEEDS_PER_LONG_TEST: u32 = 1;
 
 /// The names of the options that depend on the grading machine. They are not forwarded to a grader
 /// on another machine.
@@ -243,7 +243,7 @@ pub fn parse_positive_number(text: &str) -> Result<f64, &'static str> {
 /// Returns the number of seeds that `test` must pass if the machine may have made it fail.
 pub fn recheck_seed_count(test: &GradedTest) -> u32 {
     if test.is_long {
-        DEFAULT_SEEDS_PER_SLOW_TEST
+        DEFAULT_SEEDS_PER_LONG_TEST
     } else {
         DEFAULT_SEEDS_PER_TEST
     }
@@ -314,7 +314,7 @@ impl Options {
     /// ([`GradedTest::is_long`]).
     pub fn long_seeds(&self) -> u32 {
         self.long_seeds.unwrap_or(match self.time {
-            Clock::Simulated => self.seeds().min(DEFAULT_SEEDS_PER_SLOW_TEST),
+            Clock::Simulated => self.seeds().min(DEFAULT_SEEDS_PER_LONG_TEST),
             Clock::Real => self.seeds(),
         })
     }
