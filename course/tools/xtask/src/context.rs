@@ -19,8 +19,9 @@ use xshell::{Cmd, Shell};
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(2 * 60 * 60);
 
 /// The caller's variables that would change what a check observes, besides the `LAB_` variables.
-const HIDDEN_VARIABLES: [&str; 7] = [
+const HIDDEN_VARIABLES: [&str; 8] = [
     "CARGO_TARGET_DIR",
+    "CARGO_BUILD_TARGET_DIR",
     "MAKEFLAGS",
     "MAKELEVEL",
     "MFLAGS",

@@ -88,6 +88,8 @@ fn write_error_message(path: &Path) -> String {
 
 /// Creates the workspace's `target/pictures`, or `$CARGO_TARGET_DIR/pictures`, and returns its
 /// path. Outside a workspace, the path is relative to the current directory.
+///
+/// This ignores `CARGO_BUILD_TARGET_DIR`, with which the dev container moves only the builds.
 fn create_default_output_dir() -> Result<PathBuf> {
     let workspace = lab::workspace_root().unwrap_or_default();
     let target_dir = std::env::var_os("CARGO_TARGET_DIR").unwrap_or("target".into());

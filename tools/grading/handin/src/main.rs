@@ -26,9 +26,9 @@ use std::path::Path;
 use std::process::{Command, ExitCode};
 use std::time::SystemTime;
 
-/// The directory for a clean copy of the handout. If the student has modified any handout file that
-/// is not submitted, the student's files are compiled in this copy.
-const PRISTINE_BUILD_DIR: &str = "target/handin";
+/// The directory for a clean copy of the handout, inside the build folder. If the student has
+/// modified any handout file that is not submitted, the student's files are compiled in this copy.
+const PRISTINE_BUILD_DIR: &str = "handin";
 
 /// The path of the workspace root, which is the current directory. It is empty so that the paths in
 /// messages stay relative.
@@ -242,7 +242,7 @@ fn check_compiles_in_pristine_copy(solution: &Solution, modified: &[String]) -> 
         modified.join(", ")
     );
     println!("Compiling your files with the original versions ...");
-    let build_dir = std::env::current_dir()?.join(PRISTINE_BUILD_DIR);
+    let build_dir = lab::build_dir(&std::env::current_dir()?).join(PRISTINE_BUILD_DIR);
     let workspace = build_dir.join("lab");
     if workspace.exists() {
         fs::remove_dir_all(&workspace)

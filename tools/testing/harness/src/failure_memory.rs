@@ -1,7 +1,7 @@
 //! Remembers the failures of `make next`, `make sim` and `make hunt`, so that the next run tries
 //! them first. A failure is forgotten only once further runs have passed too.
 
-use crate::environment::{is_memory_enabled, non_empty_var};
+use crate::environment::is_memory_enabled;
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::path::PathBuf;
@@ -110,9 +110,8 @@ impl FailureMemory {
     /// Opens the memory of the current workspace. With `LAB_MEMORY=0`, it stays empty.
     pub fn open() -> FailureMemory {
         let workspace = lab::workspace_root().ok().filter(|_| is_memory_enabled());
-        let target_dir = non_empty_var("CARGO_TARGET_DIR").unwrap_or("target".to_string());
         FailureMemory {
-            path: workspace.map(|root| root.join(target_dir).join(MEMORY_FILE)),
+            path: workspace.map(|root| lab::build_dir(&root).join(MEMORY_FILE)),
         }
     }
 

@@ -30,7 +30,7 @@ pub use rust_version::untested_rust_note;
 pub use source_versions::SourceVersions;
 pub use student_files::{STUDENT_FILES, StudentFile};
 pub use thread_stats::ThreadStats;
-pub use workspace::{WorkspaceNotFound, workspace_root};
+pub use workspace::{WorkspaceNotFound, build_dir, workspace_root};
 #[doc(hidden)]
 pub use written_parts::written_parts;
 

@@ -20,6 +20,15 @@ pub fn workspace_root() -> Result<PathBuf, WorkspaceNotFound> {
     find_workspace_above(starting_points.into_iter().flatten())
 }
 
+/// Returns the folder in which cargo builds `workspace`, as far as its environment variables tell.
+pub fn build_dir(workspace: &Path) -> PathBuf {
+    let configured = ["CARGO_TARGET_DIR", "CARGO_BUILD_TARGET_DIR"]
+        .into_iter()
+        .filter_map(env::var_os)
+        .find(|dir| !dir.is_empty());
+    workspace.join(configured.unwrap_or("target".into()))
+}
+
 fn find_workspace_above(
     starting_points: impl IntoIterator<Item = PathBuf>,
 ) -> Result<PathBuf, WorkspaceNotFound> {
