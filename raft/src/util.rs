@@ -13,7 +13,8 @@ macro_rules! dprintf {
     }};
 }
 
-/// Makes `dprintf!` print in a unit test if `RUST_LOG` is set. The lab's tests have their own logger.
+/// Makes `dprintf!` print in a unit test if `RUST_LOG` is set. The lab's tests have their own
+/// logger.
 #[doc(hidden)]
 pub fn install_unit_test_logger() {
     if log::max_level() == log::LevelFilter::Off

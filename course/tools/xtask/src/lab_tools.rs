@@ -74,7 +74,8 @@ pub fn build_hunt(context: &Context<'_>, package: &str) -> Result<PathBuf> {
     Ok(PathBuf::from(path.trim_end()))
 }
 
-/// Runs a hunt that has been built. The output has exit code 0 if all runs passed, and 1 if one failed.
+/// Runs a hunt that has been built. The output has exit code 0 if all runs passed, and 1 if one
+/// failed.
 pub fn run_hunt(
     context: &Context<'_>,
     binary: &Path,

@@ -117,8 +117,8 @@ impl HiddenTests {
         tests.filter(is_in_part).collect()
     }
 
-    /// Empties the first file in `hidden_dir` that the compiler's `errors` name and that has no test
-    /// for `part`. Returns whether there was one, in which case the next build may succeed.
+    /// Empties the first file in `hidden_dir` that the compiler's `errors` name and that has no
+    /// test for `part`. Returns whether there was one, in which case the next build may succeed.
     pub(crate) fn leave_out_rejected_file(
         &self,
         part: LabPart,

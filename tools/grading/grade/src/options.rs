@@ -190,7 +190,8 @@ pub struct Options {
     #[arg(long, value_enum, value_name = "DETAIL", requires = "hidden")]
     #[arg(default_value_t = HiddenFeedback::Result)]
     hidden_feedback: HiddenFeedback,
-    /// The name of the lab's release. An autograder passes it, because its workspace has no history.
+    /// The name of the lab's release. An autograder passes it, because its workspace has no
+    /// history.
     #[arg(long, hide = true)]
     release: Option<String>,
     /// The stored rubric with which `grade folder` grades a class.
@@ -519,7 +520,8 @@ impl Options {
         !test.is_extra() && (self.require_bonus || !is_extra_credit)
     }
 
-    /// If `--points` gives points to tests that remain extra credit, returns a note that names them.
+    /// If `--points` gives points to tests that remain extra credit, returns a note that names
+    /// them.
     pub fn describe_remaining_extra_credit(&self) -> Option<String> {
         self.points.as_ref()?;
         let mut list = String::new();
@@ -532,7 +534,8 @@ impl Options {
         (!list.is_empty()).then(|| {
             format!(
                 "note: full marks are {full_marks} points, because these tests are still extra \
-                 credit:\n{list}To count them toward full marks, add --require-bonus after --points."
+                 credit:\n{list}To count them toward full marks, add --require-bonus after \
+                 --points."
             )
         })
     }

@@ -166,8 +166,8 @@ fn reports_a_noexec_work_dir() {
     assert_eq!(stderr.lines().count(), 1, "{stderr}");
 }
 
-/// The sandbox's rule for the cache does not cover the target of a link, so a link imitates a shared
-/// folder, on which the rule grants nothing.
+/// The sandbox's rule for the cache does not cover the target of a link, so a link imitates a
+/// shared folder, on which the rule grants nothing.
 #[test]
 fn builds_without_a_cache_that_the_sandbox_cannot_read() {
     let lab = StubLabWorkspace::new();

@@ -222,8 +222,9 @@ mod tests {
 
     #[test]
     fn a_few_blind_trials_cause_no_warning() {
-        let counts = "checked: 10 granted votes, 10 candidates' logs, 30 accepted AppendEntries, 40 \
-                      commit indexes, 20 persisted terms, 10 persisted votes, 7 persisted logs";
+        let counts = "checked: 10 granted votes, 10 candidates' logs, 30 accepted \
+                      AppendEntries, 40 commit indexes, 20 persisted terms, 10 persisted votes, \
+                      7 persisted logs";
         assert_eq!(describe(3), [counts]);
     }
 

@@ -144,7 +144,8 @@ pub fn end_segment() -> Option<usize> {
     with_recorder(|recorder| recorder.split(me.id))
 }
 
-/// Returns the segments so far, indexed by their numbers. Call this inside [`unsimulated`](crate::unsimulated).
+/// Returns the segments so far, indexed by their numbers. Call this inside
+/// [`unsimulated`](crate::unsimulated).
 pub fn recorded_segments() -> Vec<Segment> {
     let segments = current_in_any_mode().and_then(|_| with_recorder(|all| all.segments.clone()));
     segments.unwrap_or_default()
@@ -168,7 +169,8 @@ pub fn trace_segments(numbers: &[usize], is_wanted_file: fn(&Path) -> bool) {
 }
 
 /// Stops the recording that [`trace_segments`] started, and returns the lines in the order in which
-/// they ran. The repetitions of a loop may be left out. Call this inside [`unsimulated`](crate::unsimulated).
+/// they ran. The repetitions of a loop may be left out. Call this inside
+/// [`unsimulated`](crate::unsimulated).
 pub fn take_traced_lines() -> Vec<TracedLine> {
     let take_tracer = |_| with_recorder(|recorder| recorder.tracer.take())?;
     let Some(mut tracer) = current_in_any_mode().and_then(take_tracer) else {

@@ -90,7 +90,8 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_KEEP_GOING",
-        meaning: "Continues after one of a test's runs fails, and lists all failed runs at the end.",
+        meaning: "Continues after one of a test's runs fails, and lists all failed runs at \
+                  the end.",
         values: "1",
         default: "stop at the first failed run",
         is_for_simulations: false,
@@ -256,7 +257,8 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_MEMORY",
-        meaning: "Lets `make next`, `make sim` and `make hunt` remember failures. 0 turns that off.",
+        meaning: "Lets `make next`, `make sim` and `make hunt` remember failures. 0 turns \
+                  that off.",
         values: "1",
         default: "on",
         is_for_simulations: false,

@@ -90,7 +90,7 @@ fn cargo_test_arguments(part: Option<LabPart>) -> String {
     }
 }
 
-/// Returns the arguments of the hunt for `part`, or of one for each lab if `part` is `None`. Each
+/// Returns the arguments of the hunt for `part`, or for each written part if `part` is `None`. Each
 /// line has the package to test, followed by any options.
 fn list_hunts(part: Option<LabPart>) -> Result<String, Box<dyn Error>> {
     let parts = match part {

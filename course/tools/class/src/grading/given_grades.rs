@@ -208,8 +208,8 @@ impl GivenGrades<'_> {
             .is_some_and(|old| old.solution_hash != self.describe_basis(record).solution_hash)
     }
 
-    /// Returns whether the graded upload has several workspaces, and was there at the student's last
-    /// grade. Its solution may then be new to the instructor, although the upload is not.
+    /// Returns whether the graded upload has several workspaces, and was there at the student's
+    /// last grade. Its solution may then be new to the instructor, although the upload is not.
     pub fn has_chosen_workspace_in_old_upload(&self, record: &StudentRecord) -> bool {
         let found = self.basis(record).zip(record.graded_attempt());
         found.is_some_and(|(old, graded)| {

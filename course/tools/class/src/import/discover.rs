@@ -39,8 +39,8 @@ pub struct DiscoveredFiles {
 }
 
 /// Searches `folder`, including any subfolders for the course's sections, but not the `excluded`
-/// paths. Times without an offset are in `zone`. `known_systems` are the names of the course systems
-/// whose exports earlier runs found there.
+/// paths. Times without an offset are in `zone`. `known_systems` are the names of the course
+/// systems whose exports earlier runs found there.
 pub fn find_submissions(
     folder: &Path,
     excluded: &[PathBuf],

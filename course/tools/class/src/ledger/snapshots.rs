@@ -2,8 +2,8 @@
 //!
 //! A ZIP download of a repository is a *snapshot*: it shows a solution, but not when that was first
 //! submitted. So is a shallow clone, or a folder of versions without the file that lists them. Once
-//! a later download has the history, the snapshot is no upload of its own. The version with the same
-//! solution takes its place, and inherits the corrections about it.
+//! a later download has the history, the snapshot is no upload of its own. The version with the
+//! same solution takes its place, and inherits the corrections about it.
 
 use crate::import::matching::AuthorClaim;
 use crate::model::indexes_where;
@@ -56,8 +56,8 @@ impl Snapshots {
         snapshots.map(|snapshot| snapshot.identity.serial).collect()
     }
 
-    /// Returns the first run by which upload `id` is known to have existed. A commit existed as soon
-    /// as a snapshot showed it or one of its descendants.
+    /// Returns the first run by which upload `id` is known to have existed. A commit existed as
+    /// soon as a snapshot showed it or one of its descendants.
     pub fn first_run(&self, id: usize, uploads: &[Submission]) -> u32 {
         let upload = &uploads[id];
         let mut first_run = upload.identity.first_run;
@@ -103,8 +103,8 @@ impl HistorySearch<'_> {
         })
     }
 
-    /// Returns whether upload `id` is a commit by the snapshot's authors, or a version in the folder
-    /// where the snapshot was.
+    /// Returns whether upload `id` is a commit by the snapshot's authors, or a version in the
+    /// folder where the snapshot was.
     fn is_in_history_of(&self, id: usize, snapshot_id: usize) -> bool {
         let upload = &self.uploads[id];
         let snapshot = &self.uploads[snapshot_id];

@@ -1,9 +1,9 @@
 //! Decides which of a student's two uploads is the newer one.
 //!
-//! Each rule looks at one kind of evidence, and returns `None` if that does not tell. The first rule
-//! with an answer decides. For example, Autolab's version 3 is newer than its version 2 by their
-//! numbers, whatever their times. Two emailed files have neither, so one is newer only if it is in
-//! the `late` folder, or if it arrived after the other was deleted.
+//! Each rule looks at one kind of evidence, and returns `None` if that does not tell. The first
+//! rule with an answer decides. For example, Autolab's version 3 is newer than its version 2 by
+//! their numbers, whatever their times. Two emailed files have neither, so one is newer only if it
+//! is in the `late` folder, or if it arrived after the other was deleted.
 
 use crate::model::lms;
 use crate::model::submission::Submission;
@@ -27,8 +27,9 @@ fn by_roster(a: &Submission, b: &Submission) -> Option<bool> {
     (is_placeholder(a) || is_placeholder(b)).then_some(!is_placeholder(b))
 }
 
-/// A commit is newer than its ancestors, and uncommitted changes are newer than any commit. The time
-/// decides only between a commit on another branch and one that is not its ancestor or descendant.
+/// A commit is newer than its ancestors, and uncommitted changes are newer than any commit. The
+/// time decides only between a commit on another branch and one that is not its ancestor or
+/// descendant.
 fn by_git_history(a: &Submission, b: &Submission) -> Option<bool> {
     if !a.has_same_repository(b) || a.is_missing() || b.is_missing() {
         return None;

@@ -25,7 +25,8 @@ pub struct TestSetup {
     /// `None` until the first run that grades.
     pub first_seed: Option<u64>,
     legacy: Option<LegacyResults>,
-    /// The graders' outputs that an early release kept only in the feedback, and where to store each.
+    /// The graders' outputs that an early release kept only in the feedback, and where to store
+    /// each.
     unstored_logs: Vec<(PathBuf, String)>,
 }
 

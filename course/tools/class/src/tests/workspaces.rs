@@ -23,7 +23,8 @@ fn class_with_two_projects() -> TestClass {
     class
 }
 
-/// Returns a class whose only upload has these `copies`, each of which is a path and the points of its Raft.
+/// Returns a class whose only upload has these `copies`, each of which is a path and the points of
+/// its Raft.
 fn class_with_copies(copies: &[(&str, usize)]) -> TestClass {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.write("handins/abell.tar", pack_copies(copies));

@@ -249,8 +249,9 @@ pub fn check_gradescope_2d(context: &Context<'_>) -> Result<()> {
     assert_gradescope_result(context, &submission, "", 0.0, "to opt in")
 }
 
-/// Builds the image `gradescope` for a part. Like Gradescope, it unpacks the zip in `source`, copies
-/// `run_autograder` next to that folder, and runs `setup.sh` once. An empty part means the default.
+/// Builds the image `gradescope` for a part. Like Gradescope, it unpacks the zip in `source`,
+/// copies `run_autograder` next to that folder, and runs `setup.sh` once. An empty part means the
+/// default.
 fn build_gradescope_image(context: &Context<'_>, part: &str) -> Result<()> {
     let shell = &context.shell;
     let time = context.settings.grading_time.as_ref();

@@ -9,7 +9,8 @@ use anyhow::Result;
 
 pub fn run_script(context: &Context<'_>, name: &str, script: &Script) -> Result<()> {
     if name.starts_with("manual/") {
-        // In a clone, the manual's commands cannot replace an instructor's files, such as `results`.
+        // In a clone, the manual's commands cannot replace an instructor's files, such as
+        // `results`.
         enter_clone(context, context.repository.solution("right/reference")?)?;
         use_mock_docker(context)?;
     }

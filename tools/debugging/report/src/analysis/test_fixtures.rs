@@ -40,7 +40,7 @@
 //! | `running` | The handler has not returned when the test ends. |
 //! | `piece` | The request carries only one chunk of a snapshot. |
 //! | `truncated` | Only the first entry was recorded. |
-//! | `bare` | The request has only a term, a leader and a commit index, and its reply only a term. |
+//! | `bare` | The request has only a term, leader and commit index, and its reply only a term. |
 //!
 //! A `?` in place of an entry's term means that the field was not recognized.
 

@@ -98,7 +98,8 @@ pub(crate) const LIVENESS_CHECKERS: &[Checker] = checkers! {
     replication::find_wrong_start_index:
         "A command is applied at a different index than `start` returned.",
     replication::find_missing_commit:
-        "A leader does not commit an entry from its term that a majority has, or tells no follower.",
+        "A leader does not commit an entry from its term that a majority has, or tells no \
+         follower.",
     replication::find_missing_apply:
         "A server does not apply an entry that it knows is committed.",
     elections::find_candidate_stuck_in_term:

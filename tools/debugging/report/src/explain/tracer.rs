@@ -165,7 +165,8 @@ impl<'a> ServiceAnalysis<'_, 'a> {
                 return self.covers(Source::Conversions, TEST_START)
                     || events.any(|event| event.is_encoding && event.digest == restored.digest);
             };
-            // Unless a later entry followed the snapshot, Raft may still be about to deliver this one.
+            // Unless a later entry followed the snapshot, Raft may still be about to deliver this
+            // one.
             let is_too_early = next.is_none()
                 && taken.at < restored.at
                 && matches!(

@@ -103,7 +103,8 @@ fn split_command_line(mut line: Vec<u16>) -> Option<Vec<String>> {
         return None;
     }
     let mut arguments = Vec::new();
-    // SAFETY: the list has `count` strings that end with a zero. They are copied before it is freed.
+    // SAFETY: the list has `count` strings that end with a zero. They are copied before it is
+    // freed.
     unsafe {
         for &argument in slice::from_raw_parts(list, count as usize) {
             let text = slice::from_raw_parts(argument, libc::wcslen(argument));

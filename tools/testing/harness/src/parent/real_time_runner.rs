@@ -306,8 +306,8 @@ impl RealTimeTests {
             let cargo = binary.map(|binary| binary.cargo_command(&self.options));
             summary.replay_instructions = format!(
                 "note: {name} failed while other tests were running.\n  \
-                 A busy machine can make correct code miss a time limit. To run the test alone:\n    \
-                 {}\n",
+                 A busy machine can make correct code miss a time limit. To run the test \
+                 alone:\n    {}\n",
                 report::real_time_command(cargo.as_deref(), name)
             );
         }

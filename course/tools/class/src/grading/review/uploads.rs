@@ -206,7 +206,8 @@ impl GradeReview<'_> {
         })
     }
 
-    /// Returns whether `--attempt` keeps `other` from counting, even if it earns more than `graded`.
+    /// Returns whether `--attempt` keeps `other` from counting, even if it earns more than
+    /// `graded`.
     ///
     /// Suppose that a student uploads 9 points' worth on time, and 5 points' worth a day late.
     /// `latest` rules the first upload out, because the second replaces it. `on-time` rules the

@@ -215,7 +215,8 @@ pub(super) fn infer_verdicts(
             counts.stale_count == 0 && counts.must_reject_count + counts.leader_backed_up_count > 0;
         // A flag has only two values, so one of them settles the other.
         let is_opposite = !form.is_enum
-            && matches!(form.flags[..], [flag] if accepting.is_some_and(|other| other.flags == [!flag]));
+            && matches!(form.flags[..], [flag]
+                if accepting.is_some_and(|other| other.flags == [!flag]));
         let verdict = if accepting == Some(form) {
             Verdict::Accept
         } else if counts.named_flag == Some(true) {
@@ -252,8 +253,8 @@ fn carries_verdict(form: &Form, evidence: &EvidenceByForm<'_>, has_unknown_rpcs:
 
 /// Whether the evidence shows that replies of this `form` accept the request.
 ///
-/// Suppose that `Stored` answered 20 requests that had to be accepted, and `Refused` answered 3 that
-/// had to be rejected. `Stored` then accepts, because it is distinct from a rejection, nothing
+/// Suppose that `Stored` answered 20 requests that had to be accepted, and `Refused` answered 3
+/// that had to be rejected. `Stored` then accepts, because it is distinct from a rejection, nothing
 /// contradicts that, and no other form has nearly as much evidence.
 fn appears_to_accept(kind: RpcKind, form: &Form, evidence: &EvidenceByForm<'_>) -> bool {
     let counts = evidence[form];

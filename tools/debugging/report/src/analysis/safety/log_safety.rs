@@ -703,7 +703,8 @@ fn check_applied_entry(
     Some(diagnosis)
 }
 
-/// Whether a server may have committed the entry of `apply` while it was the leader, rightly or not.
+/// Whether a server may have committed the entry of `apply` while it was the leader, rightly or
+/// not.
 ///
 /// Each further follower that accepts the entry may make it do so. Its next request then shows
 /// whether it did.

@@ -450,8 +450,8 @@ impl<'a> LeaderProgress<'a> {
     }
 }
 
-/// Returns a diagnosis without a cause if the sender of `rpc` had applied an entry beyond the commit
-/// index in it. That proves that the sender had committed the entry.
+/// Returns a diagnosis without a cause if the sender of `rpc` had applied an entry beyond the
+/// commit index in it. That proves that the sender had committed the entry.
 fn check_commit_index_was_sent(analysis: &Analysis<'_>, rpc: &RaftRpc) -> Option<Diagnosis> {
     let leader = rpc.from;
     let sent_index = rpc.commit?;
