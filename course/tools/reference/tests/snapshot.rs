@@ -718,12 +718,21 @@ fn lossy_link_gets_a_bounded_pipeline() {
     server.start_command();
     assert_eq!(server.reply_from([1], None), [], "the link was not lossy");
     assert_eq!(server.advance_clock(20), [(1, "append")]);
-    assert_eq!(server.reply_from([1], None), [(1, "append")]);
-    assert_eq!(server.start_command(), to_all_followers("append"));
-    for _ in 5..=8 {
-        assert_eq!(server.start_command(), [(1, "append")]);
+    assert_eq!(server.reply_from([1], None), []);
+    assert_eq!(server.advance_clock(1), [(1, "append")]);
+    let append = (1, "append");
+    for entries_in_flight in 1..=5 {
+        assert!(!server.start_command().contains(&append));
+        assert!(
+            !server
+                .advance_clock(entries_in_flight - 1)
+                .contains(&append)
+        );
+        assert!(server.advance_clock(1).contains(&append));
     }
-    assert_eq!(server.start_command(), [], "eight requests have no reply");
+    // Eight requests have no reply.
+    server.start_command();
+    assert!(!server.advance_clock(20).contains(&append));
     assert_eq!(server.reply_from([1], Some(true)), [(1, "append")]);
 }
 
