@@ -3,16 +3,18 @@
 //! `lab QUERY LAB` prints one fact about a value of the `LAB` variable, which may be empty.
 //! `lab needs-simulation TARGET` prints "yes" if this system can run a `make` target that uses the
 //! simulator. `lab executable TARGET` reads cargo's JSON messages, and prints the path of the
-//! target's executable. On any error, the message goes to stderr and the exit code is 2.
+//! target's executable. `lab has-service` guesses whether the student has started Lab 3, and prints
+//! "true" or "false". On any error, the message goes to stderr and the exit code is 2.
 #![forbid(unsafe_code)]
 
-use lab::{CargoMessages, LabPart, SIMULATION_NEEDS_LINUX};
+use lab::{CargoMessages, Lab, LabPart, SIMULATION_NEEDS_LINUX};
 use std::error::Error;
 use std::process::ExitCode;
 
 const USAGE: &str = "\
 usage: lab part|name|handin|tests|hunts|costs LAB
-       lab needs-simulation|executable TARGET";
+       lab needs-simulation|executable TARGET
+       lab has-service";
 
 /// Whether the simulator supports this platform. This duplicates the condition of `sim::SUPPORTED`,
 /// so that this program does not have to depend on the simulator.
@@ -43,6 +45,11 @@ fn answer_query(query: &str, argument: &str) -> Result<String, Box<dyn Error>> {
     if query == "needs-simulation" {
         require_simulation(argument, IS_SIMULATION_SUPPORTED)?;
         return Ok("yes".to_string());
+    }
+    if query == "has-service" {
+        let parts = lab::written_parts(&lab::workspace_root()?);
+        let has_service = parts.iter().any(|part| part.lab() == Lab::Three);
+        return Ok(has_service.to_string());
     }
     if query == "executable" {
         let messages = CargoMessages::parse(&std::io::read_to_string(std::io::stdin())?);
@@ -90,12 +97,12 @@ fn cargo_test_arguments(part: Option<LabPart>) -> String {
     }
 }
 
-/// Returns the arguments of the hunt for `part`, or for each written part if `part` is `None`. Each
+/// Returns the arguments of the hunt for `part`, or of one for each lab if `part` is `None`. Each
 /// line has the package to test, followed by any options.
 fn list_hunts(part: Option<LabPart>) -> Result<String, Box<dyn Error>> {
     let parts = match part {
         Some(part) => vec![part],
-        None => lab::written_parts(&lab::workspace_root()?),
+        None => vec![LabPart::Lab2, LabPart::Lab3],
     };
     let lines: Result<Vec<_>, _> = parts.into_iter().map(hunt_command_arguments).collect();
     Ok(lines?.join("\n"))

@@ -1,5 +1,5 @@
-//! Guesses from the text of the student's code which parts have been started. `make hunt` asks
-//! only if the service does not compile, and otherwise runs it (tools/hunt/kvraft/src/probes.rs).
+//! Guesses from the text of the student's code which parts have been started. `make hunt` uses this
+//! guess only if the service does not compile. Otherwise it probes the running service.
 
 use crate::part::LabPart;
 use crate::source_versions::SourceVersions;

@@ -46,7 +46,7 @@ const TEST_POINTS: &str = "4,3,2,1,0,0,0";
 
 const FIRST_SEED: u64 = 7;
 
-/// The number of grading sessions from which their totals are checked too. CI simulates this many.
+/// Totals are checked only if at least this many grading sessions ran, as they do in CI.
 const MIN_SESSIONS_FOR_TOTALS: u64 = 60;
 
 /// How many times the simulated instructor may have to answer questions before every grade is
