@@ -37,6 +37,8 @@ const MAX_IMAGE_NAME_CHARS: usize = 64;
 /// If an option is given twice, the last value is used.
 #[derive(Parser)]
 #[command(name = "assessment", args_override_self = true)]
+// clap names a group after each struct, and `grade::Options` already has this name.
+#[group(skip)]
 pub struct Options {
     /// The file to write, such as lab3-assessment.tar or lab3-gradescope.zip
     pub out: PathBuf,
