@@ -235,7 +235,7 @@ impl Failure {
         if self.diagnosis.is_none() && history.suspects_service {
             self.hint = SUSPECTED_SERVICE_HINT.to_string();
         }
-        if let Some(note) = &history.audit_note {
+        if let Some(note) = &history.note {
             self.notes = join_parts(&[&self.notes, &wrap_line("  note: ", note)]);
         }
         for summary in &history.also_seen {

@@ -48,6 +48,9 @@ pub(crate) fn render_html(
     let lines = log.lines.range(line_range).map(|(line, _)| line);
     let lines = lines.filter(|line| input.has_failed || line.at <= analysis.end);
     let rpc_table = record::with_rpcs(|rpcs, _| {
+        if analysis.out_of_scope.is_some() {
+            return RpcTable::new(&record::RecordedRpcs::default(), analysis, focus_time);
+        }
         let mut table = RpcTable::new(rpcs, analysis, focus_time);
         if input.is_for_play() {
             table.add_request_names(rpcs);

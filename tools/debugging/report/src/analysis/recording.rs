@@ -45,6 +45,8 @@ pub struct Recording {
     pub(crate) end: Duration,
     /// The server whose `get_state()` never returned, and the time of that call.
     pub(crate) unresponsive: Option<(usize, Duration)>,
+    /// Why the servers' events and the RPCs were left out, if they were.
+    pub(crate) out_of_scope: Option<record::OutOfScope>,
 }
 
 impl Recording {

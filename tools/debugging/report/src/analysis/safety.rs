@@ -44,6 +44,9 @@ pub(crate) const SAFETY_CHECKERS: &[Checker] = checkers! {
 /// An RPC whose purpose is unknown could carry votes, entries or a commit index. If there is one,
 /// only a violation that consists of recognized messages counts, such as a double vote.
 pub fn has_safety_violation() -> bool {
+    if record::out_of_scope().is_some() {
+        return false;
+    }
     Recording::with_server_data(|recording| {
         recording.can_prove_violations
             && first_safety_violation(&CheckerInput::new(&Analysis::new(recording))).is_some()

@@ -6,13 +6,18 @@
 use crate::analysis::coverage::Source;
 use crate::analysis::recording::Recording;
 use crate::explain::client_requests::{Repeats, match_client_requests, tie_start_calls};
-use record::Focus;
+use record::{Focus, OutOfScope};
 use std::time::Duration;
 
 impl Recording {
     /// Copies and decodes the data of the current test, which passed or failed at time `end`.
     /// `focus` is the operation, command or server that the failure concerns.
+    ///
+    /// If the test is [out of scope](record::out_of_scope), this copies only what its clients saw.
     pub fn capture(end: Duration, focus: Option<Focus>) -> Recording {
+        if let Some(reason) = record::out_of_scope() {
+            return Recording::capture_clients(end, focus, reason);
+        }
         record::drop_oldest_if_requested();
         record::with_rpcs(|recorded, _| recorded.keep_repeats());
         // The servers may still be running, and would block while the recorder is locked.
@@ -42,6 +47,20 @@ impl Recording {
             recording.coverage.add_gap(Source::States, Duration::MAX);
         }
         tie_start_calls(&mut recording);
+        recording
+    }
+
+    fn capture_clients(end: Duration, focus: Option<Focus>, reason: OutOfScope) -> Recording {
+        let mut recording = Recording {
+            operations: record::with_operations(|operations| operations.history()),
+            test: record::test_info(),
+            focus: focus.filter(|focus| matches!(focus, Focus::Operation(_))),
+            end,
+            out_of_scope: Some(reason),
+            ..Recording::default()
+        };
+        recording.omitted_request_counts = vec![0; recording.operations.len()];
+        recording.servers.findings = record::with_cluster_events(|events| events.findings.clone());
         recording
     }
 }

@@ -59,6 +59,9 @@ fn add_to_appendix(failure: &mut Failure, lines: &str) {
 
 /// Returns the server that the oldest pending operation of a clerk waits for, if that is known.
 fn find_awaited_server() -> Option<AwaitedServer> {
+    if record::out_of_scope().is_some() {
+        return None;
+    }
     let call = recent_requests::oldest_clerk_call()?;
     if let Some(number) = pending_rpc::server_handling(&call) {
         let reason = "is handling the request";

@@ -6,6 +6,7 @@
 mod endless_analysis;
 mod executed_code;
 mod many_runs;
+mod out_of_scope;
 mod slow;
 
 use crossbeam_channel::{Sender, bounded};
@@ -20,6 +21,7 @@ use many_runs::{
     never_checks_its_rule, panics_in_a_slow_kill, partner_signals, partner_waits, prints_megabytes,
     warns_with_some_seeds,
 };
+use out_of_scope::{has_a_named_server, has_an_undeclared_server, has_two_groups};
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -61,7 +63,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 80] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 83] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -80,6 +82,7 @@ const SAMPLE_TESTS: [harness::Test; 80] = sample_tests! {
     keeps_idle_workers calls_a_locked_server_between_entries panics_in_a_call_to_a_server
     panics_after_a_wakeup panics_later_in_each_run fails_late_and_replays_slowly
     partner_waits partner_signals panics_in_a_slow_kill never_checks_its_rule warns_with_some_seeds
+    has_two_groups has_a_named_server has_an_undeclared_server
     prints_megabytes
     warns_and_fails
     reports_slowly waits_for_a_stuck_handler warns_slowly
@@ -345,6 +348,8 @@ fn holds_a_lock_across_an_rpc() {
 fn sends_with_the_lock_held() {
     let net = Network::new();
     let [(server, end), _] = start_locking_servers(&net);
+    record::set_server_count(2);
+    (0..2).for_each(record::server_started);
     let (apply_ch, applied) = bounded::<u64>(0);
     let (locked_sender, locked) = bounded::<()>(0);
     labrpc::go("server 0: applier", move || {
