@@ -29,8 +29,6 @@ const BUSY_THREAD_RATIO: u64 = 4;
 #[derive(Default)]
 pub(super) struct StepCount {
     total: u64,
-    /// The weight of all steps so far. It is never reset.
-    work: u64,
     /// The weight of each thread's steps after the total reached half of the limit.
     by_thread: BTreeMap<usize, u64>,
     heap_bytes: usize,
@@ -42,14 +40,8 @@ impl StepCount {
         self.by_thread.clear();
     }
 
-    /// Returns the weight of all steps so far, in wakeups.
-    pub(super) fn work_done(&self) -> u64 {
-        self.work / WAKEUP_WEIGHT
-    }
-
     /// Counts a step of `thread`, and returns whether the limit has been reached.
     pub(super) fn add(&mut self, thread: usize, weight: u64, heap_bytes: usize) -> bool {
-        self.work += weight;
         let growth = heap_bytes.saturating_sub(self.heap_bytes);
         self.heap_bytes = heap_bytes;
         let weight = weight + (growth / HEAP_BYTES_PER_WEIGHT) as u64;

@@ -2,6 +2,7 @@
 
 use super::simulation::with_simulation;
 use crate::imp::arena;
+use crate::imp::step_count::WAKEUP_WEIGHT;
 use crate::imp::thread::{Thread, is_simulated, unsimulated};
 use std::sync::OnceLock;
 
@@ -25,16 +26,24 @@ pub fn note_progress() {
 
 /// Returns how much work the simulated threads have done, or 0 on any other thread. The unit is the
 /// cost of waking one thread. Unlike CPU time, the result depends only on the run.
+///
+/// The work of a thread does not count once its [tag is retired](crate::retire_tag).
 pub fn work_done() -> u64 {
     if !is_simulated() {
         return 0;
     }
-    with_simulation(|sim| sim.step_count.work_done())
+    with_simulation(|sim| sim.work / WAKEUP_WEIGHT)
 }
 
 /// Counts a step of the running thread, and calls the hook if that reaches the limit.
 pub(super) fn count_step(me: &Thread, weight: u64) {
-    if with_simulation(|sim| sim.step_count.add(me.id, weight, arena::used_bytes())) {
+    let has_reached_limit = with_simulation(|sim| {
+        if !sim.is_retired(me) {
+            sim.work += weight;
+        }
+        sim.step_count.add(me.id, weight, arena::used_bytes())
+    });
+    if has_reached_limit {
         unsimulated(|| {
             let busy_threads = with_simulation(|sim| sim.step_count.take_busy_threads());
             if let Some(hook) = STEP_LIMIT_HOOK.get() {
