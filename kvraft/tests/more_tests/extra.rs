@@ -99,7 +99,7 @@ pub fn test_speed_extra() {
 }
 
 /// Whichever minority is disconnected, the other servers must keep serving requests without losing
-/// an acknowledged write. The grader runs the same check at the end of every test.
+/// an acknowledged write. With `--require-failover`, the grader ends every test with this check.
 ///
 /// A correct solution passes, because each majority gets twice the time that the lab allows for an
 /// election.

@@ -1,15 +1,13 @@
-//! The check that ends each graded test, which is that the servers can replace their leader.
+//! Checks that the servers can replace their leader. With the grader's `--require-failover`, each
+//! test ends with this check.
 
 use crate::config::Config;
 use std::time::Duration;
 
-/// How long a majority may take to elect a leader in the check at the end of a graded test. Most
-/// solutions need less than a second.
+/// How long a majority may take to elect a leader. Most solutions need less than a second.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How many times the failover check is attempted before it fails. That check ends every graded
-/// test, and verifies that each majority can elect a leader. Lab 3 allows the same number of
-/// attempts.
+/// How many times the check is attempted before it fails. Lab 3 allows the same number.
 const MAX_FAILOVER_ATTEMPTS: usize = 3;
 
 impl Config {

@@ -115,6 +115,10 @@ pub struct Options {
     /// Require the bonus tests of 3A for full marks, instead of counting them as extra credit.
     #[arg(long)]
     require_bonus: bool,
+    /// End each test by cutting off one minority after another, and fail it unless every majority
+    /// goes on. One bug can then cost the points of tests that pass for the student.
+    #[arg(long)]
+    require_failover: bool,
     /// If a submission has several workspaces, grade the one in this folder first. Default: the one
     /// with the student's work, or else the one that is named after the lab.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
@@ -366,6 +370,10 @@ impl Options {
         self.hidden_feedback
     }
 
+    pub(crate) fn requires_failover(&self) -> bool {
+        self.require_failover
+    }
+
     pub(crate) fn is_skipped(&self, stage: &str) -> bool {
         self.skip.iter().any(|skipped| skipped == stage)
     }
@@ -378,6 +386,9 @@ impl Options {
         let mut text = format!("--part {}", self.lab_part());
         if self.time == Clock::Simulated {
             text += " --time simulated";
+        }
+        if self.require_failover {
+            text += " --require-failover";
         }
         for (option, value) in [
             ("--runs", Some(self.runs.into()).filter(|runs| *runs > 1)),

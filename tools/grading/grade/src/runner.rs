@@ -185,7 +185,12 @@ impl TestRunner<'_> {
             left_threads: leak_policy,
         };
         let mut buffer = OutputBuffer::default();
-        let test = harness::run_test_with_details(run, &mut |bytes| buffer.push(bytes));
+        let on_output = &mut |bytes: &[u8]| buffer.push(bytes);
+        let test = if self.options.requires_failover() {
+            harness::run_test_with_failover(run, on_output)
+        } else {
+            harness::run_test_with_details(run, on_output)
+        };
         let output = buffer.text();
         let earlier_output = match test.failure {
             Some(_) => buffer.text_before(test.failure_offset),

@@ -187,12 +187,20 @@ pub const VARIABLES: &[Variable] = &[
     Variable {
         name: "LAB_GRADED",
         meaning: "Ends each test with the grader's \
-                  [final phase](submitting.md#previewing-your-score).",
-        values: "1",
-        default: "no final phase",
+                  [final check](submitting.md#previewing-your-score).",
+        values: "1, or failover for that of `--require-failover`",
+        default: "no final check",
         is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |environment, _, value| enable_flag(&mut environment.options.is_graded, value),
+        apply: |environment, _, value| {
+            let options = &mut environment.options;
+            options.is_graded = true;
+            options.requires_failover = is_one_of(&["failover"], value);
+            if options.requires_failover {
+                return Ok(());
+            }
+            expect_one_of(&TRUTHY_VALUES, value)
+        },
     },
     Variable {
         name: "LAB_INFERRED",

@@ -56,6 +56,8 @@ pub enum Points {
     AllBut(f64),
     /// Points for exactly those tests whose names contain the text.
     ForTests(String),
+    /// Points for exactly those tests that pass in the student's own run with the same seed.
+    AsInCargoTest,
 }
 
 /// The expected result of `make handin` for one lab.
@@ -239,7 +241,8 @@ impl Points {
         match value {
             "0" => Ok(Points::Zero),
             "all" => Ok(Points::All),
-            _ => bail!("expected Points: 0, all, all but N, or for TEXT"),
+            "as in cargo test" => Ok(Points::AsInCargoTest),
+            _ => bail!("expected Points: 0, all, all but N, for TEXT, or as in cargo test"),
         }
     }
 }

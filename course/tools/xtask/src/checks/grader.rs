@@ -1,5 +1,7 @@
 //! The grader must give each submission the expected score and feedback.
 
+mod same_verdicts;
+
 use crate::case::{Points, Solution};
 use crate::context::Context;
 use crate::lab_tools::{pack_submission, total_points, workspace_tool};
@@ -23,6 +25,12 @@ pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
         .arg(&results_path)
         .arg(format!("--first-seed={}", context.settings.first_seed))
         .args(options);
+    let expected = solution.points.as_ref().context("Points is missing")?;
+    if let Points::AsInCargoTest = expected {
+        let output = context.run(command.args(["--time=simulated", "--seeds=1"]))?;
+        same_verdicts::check(context, part, &output)?;
+        return solution.assert_texts(&output);
+    }
     if let Some(time) = &context.settings.grading_time {
         command = command.args(["--time", time]);
     }
@@ -32,7 +40,6 @@ pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
     let output = context.run(command)?;
 
     let results: Value = serde_json::from_str(&context.shell.read_file(&results_path)?)?;
-    let expected = solution.points.as_ref().context("Points is missing")?;
     let Some(points) = total_points(&output) else {
         return Err(output.error("the grader printed no scores"));
     };
@@ -62,5 +69,6 @@ fn is_expected_score(expected: &Points, results: &Value) -> bool {
             let is_named = |test: &Value| test["name"].as_str().is_some_and(|n| n.contains(text));
             score > 0.0 && tests.iter().all(|test| has_points(test) == is_named(test))
         }
+        Points::AsInCargoTest => unreachable!("same_verdicts checks this header"),
     }
 }

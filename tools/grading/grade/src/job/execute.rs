@@ -319,9 +319,8 @@ impl GradingJob {
         }
         // Students cannot replay a test that they do not have.
         if !is_hidden_test(test) {
-            let lab = self.options.part.lab();
             print_text(&reproduce::failed_seed_instructions(
-                lab,
+                &self.options,
                 test.function,
                 seed,
             ));

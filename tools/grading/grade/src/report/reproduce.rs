@@ -1,18 +1,25 @@
 //! Tells a student how to reproduce a simulated failure locally.
 
 use crate::build::GRADED_TEST_TARGET;
+use crate::options::Options;
 use hunt::{Finding, Trial};
-use lab::{Lab, LabPart};
+use lab::LabPart;
 
 const SEED_PORTABILITY_NOTE: &str =
     "A seed repeats a run only in the same binary, and yours may differ from the grader's.";
 
 /// Returns indented instructions for rerunning the test `function` with the `seed` that failed.
-pub fn failed_seed_instructions(lab: Lab, function: &str, seed: u64) -> String {
-    let command = harness::replay_command(lab.package(), GRADED_TEST_TARGET, function, seed);
+pub fn failed_seed_instructions(options: &Options, function: &str, seed: u64) -> String {
+    let package = options.part.lab().package();
+    let command = harness::replay_command(package, GRADED_TEST_TARGET, function, seed);
+    let graded = if options.requires_failover() {
+        "failover"
+    } else {
+        "1"
+    };
     indent_lines(&format!(
         "This run was simulated (see docs/simulation.md), so its times are virtual.\n\
-         To replay this seed on your own Linux machine, run:\n  LAB_GRADED=1 {command}\n\
+         To replay this seed on your own Linux machine, run:\n  LAB_GRADED={graded} {command}\n\
          {SEED_PORTABILITY_NOTE}\n\
          If the test passes, put LAB_RUNS=100 in front of the command to try 100 seeds."
     ))

@@ -4,11 +4,12 @@ use super::gradescope::{LatePenalty, Presentation, format_results_json};
 use super::reproduce::{failed_seed_instructions, hunt_failure_instructions};
 use super::table::format_score_table;
 use crate::hunt_stage::summarize_search;
+use crate::options::parse_test_command_line;
 use crate::results::{GradingResult, HuntResult, PassedRun, Reason};
 use crate::scoring::{Scoreboard, TestProgress};
 use harness::PassedLine;
 use hunt::{Finding, FinishedSearch, Trial};
-use lab::{Lab, LabPart};
+use lab::LabPart;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -368,11 +369,15 @@ fn assert_has_indented_line(text: &str, expected: &str) {
 
 #[test]
 fn a_failed_seed_comes_with_its_replay_command() {
-    assert_has_indented_line(
-        &failed_seed_instructions(Lab::Three, "test_basic_3a", 17),
-        "LAB_GRADED=1 LAB_SIM=1 LAB_SEED=17 cargo test -p kvraft --test test_test -- --exact \
-         test_basic_3a",
-    );
+    for (args, graded) in [("", "1"), ("--require-failover", "failover")] {
+        assert_has_indented_line(
+            &failed_seed_instructions(&parse_test_command_line(args), "test_basic_3a", 17),
+            &format!(
+                "LAB_GRADED={graded} LAB_SIM=1 LAB_SEED=17 cargo test -p kvraft --test test_test \
+                 -- --exact test_basic_3a"
+            ),
+        );
+    }
 }
 
 #[test]

@@ -2,7 +2,9 @@
 
 use super::stuck_warning::{self, StuckCallMonitor};
 use super::thread_leaks::BaselineThreads;
-use super::{current_thread, logger, service_observer, state_poller, thread_peak, watchdog};
+use super::{
+    current_thread, final_check, logger, service_observer, state_poller, thread_peak, watchdog,
+};
 use crate::protocol::RunRequest;
 use crate::test::Test;
 use crate::thread_limit::max_pool_threads;
@@ -17,7 +19,8 @@ const THREAD_SAMPLE_INTERVAL: Duration = Duration::from_millis(5);
 pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> Option<String> {
     sim::os::request_precise_timers();
     let wants_report = request.wants_report();
-    if wants_report {
+    // The grader writes no report, but its feedback has the same explanation as a student's run.
+    if wants_report || request.is_untrusted {
         record::enable();
         record::record_rpcs();
         service_observer::install();
@@ -62,5 +65,7 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
         watchdog::fail("the test's thread exited without a result");
     }
     stuck_warning::wait_until_printed();
-    watchdog::check_for_leaked_threads(&baseline)
+    let leak_warning = watchdog::check_for_leaked_threads(&baseline);
+    final_check::run();
+    leak_warning
 }

@@ -66,6 +66,12 @@ pub fn is_graded() -> bool {
     ipc::request().is_some_and(|request| request.is_untrusted || request.options.is_graded)
 }
 
+/// Returns whether the test must end with a check that every majority can replace the other
+/// servers. The grader's option `--require-failover` and `LAB_GRADED=failover` ask for that.
+pub fn requires_failover() -> bool {
+    ipc::request().is_some_and(|request| request.options.requires_failover)
+}
+
 /// Returns the time that remains until the running test reaches its time limit.
 pub fn time_left() -> Duration {
     let limit = ipc::request().and_then(|request| lab::time_limit(&request.test));

@@ -82,6 +82,25 @@ pub fn run_test(
 /// Like [`run_test`], but also returns a failure as data, and tells whether it is a limit of the
 /// simulator.
 pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedTest {
+    run_with_options(run, TestOptions::default(), on_output)
+}
+
+/// Like [`run_test_with_details`], but [`requires_failover`](crate::requires_failover) is true in
+/// the test.
+pub fn run_test_with_failover(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedTest {
+    let options = TestOptions {
+        requires_failover: true,
+        ..TestOptions::default()
+    };
+    run_with_options(run, options, on_output)
+}
+
+/// Runs a test. Those of the `options` that follow from `run` are replaced.
+fn run_with_options(
+    run: TestRun<'_>,
+    options: TestOptions,
+    on_output: &mut dyn FnMut(&[u8]),
+) -> FinishedTest {
     let TestRun {
         launch: mut launcher,
         test,
@@ -102,7 +121,7 @@ pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8]))
         // A grade must not depend on the grader's environment.
         warns_of_inferred: trust != TrustLevel::Foreign
             && warns_of_inferred_findings().unwrap_or(false),
-        ..TestOptions::default()
+        ..options
     };
     // Only the hunt's trials have overtime. A debugger must see just one run.
     let may_replay_overtime = simulation
@@ -325,9 +344,7 @@ pub(super) fn run_child(
                     Some(status) if has_exited => format!("ended ({status})"),
                     _ => "had to be killed".to_string(),
                 };
-                let warning = format!(
-                    "the test passed, but its process {fate} during the check for leaked threads"
-                );
+                let warning = format!("the test passed, but its process {fate} afterward");
                 print_and_store_warning(&mut results, warning, on_output);
             }
             ReportedResult::Failed { failure, .. } => {

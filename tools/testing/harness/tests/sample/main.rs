@@ -5,6 +5,7 @@
 
 mod endless_analysis;
 mod executed_code;
+mod final_checks;
 mod many_runs;
 mod out_of_scope;
 mod slow;
@@ -14,6 +15,7 @@ use endless_analysis::has_an_endless_analysis;
 use executed_code::{
     fails_late_and_replays_slowly, panics_after_a_wakeup, panics_later_in_each_run,
 };
+use final_checks::{final_check_aborts, final_check_fails, final_check_hangs, final_check_panics};
 use harness::record::{self, Counterexample, OpKind};
 use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
@@ -63,7 +65,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 83] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 87] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -77,7 +79,9 @@ const SAMPLE_TESTS: [harness::Test; 83] = sample_tests! {
     leaves_a_thread_that_aborts holds_a_lock_across_an_rpc sends_with_the_lock_held
     panics_on_a_thread_without_a_name overflows_in_a_handler forgets_its_vote
     leads_without_votes applies_out_of_order panics_with_a_long_value
-    prints_its_addresses fails_only_if_graded locks_in_a_cycle locks_twice_with_a_bystander
+    prints_its_addresses fails_only_if_graded
+    final_check_fails final_check_panics final_check_aborts final_check_hangs
+    locks_in_a_cycle locks_twice_with_a_bystander
     loops_through_a_channel loops_and_fills_memory stays_busy_with_progress analyzes_slowly
     keeps_idle_workers calls_a_locked_server_between_entries panics_in_a_call_to_a_server
     panics_after_a_wakeup panics_later_in_each_run fails_late_and_replays_slowly

@@ -1,0 +1,51 @@
+//! The grader must give each test the verdict that it gets in the student's own `cargo test`.
+
+use crate::context::Context;
+use crate::lab_tools::{failed_tests, with_simulation};
+use crate::output::Output;
+use anyhow::{Context as _, Result};
+use lab::LabPart;
+use std::collections::BTreeMap;
+use xshell::cmd;
+
+/// Runs the tests that have a score in `graded` as a student would, with the grader's seed, and
+/// compares the verdicts. `part` is the grader's `--part`, or empty for its default.
+pub fn check(context: &Context<'_>, part: &str, graded: &Output) -> Result<()> {
+    let part = match part {
+        "" => LabPart::Lab3A,
+        name => name.parse().map_err(anyhow::Error::msg)?,
+    };
+    let mut results = graded.json_lines().pop().unwrap_or_default();
+    let scores: BTreeMap<String, f64> = serde_json::from_value(results["scores"].take())
+        .map_err(|_| graded.error("the grader printed no scores"))?;
+
+    let mut differences = Vec::new();
+    let mut passed_count = 0;
+    for (problem, points) in &scores {
+        let test = part.tests().iter().find(|test| test.problem == problem);
+        let test = test.with_context(|| format!("{part} has no problem {problem:?}"))?;
+        let has_passed = passes_for_student(context, part.lab().package(), test.function)?;
+        passed_count += usize::from(has_passed);
+        if has_passed != (*points > 0.0) {
+            let verdict = if has_passed { "passes" } else { "fails" };
+            differences.push(format!(
+                "{problem} {verdict} for the student, and got {points} points"
+            ));
+        }
+    }
+    graded.ensure(differences.is_empty(), differences.join("\n"))?;
+    graded.ensure(passed_count > 0, "no test passes, so this proves nothing")?;
+    println!("  {passed_count} of {} tests pass both ways", scores.len());
+    Ok(())
+}
+
+fn passes_for_student(context: &Context<'_>, package: &str, test: &str) -> Result<bool> {
+    let command = cmd!(
+        context.shell,
+        "cargo test -q -p {package} --test test_test -- --format json --exact {test}"
+    );
+    let output = context.capture(with_simulation(command, context.settings.first_seed, 1))?;
+    let has_failed = !failed_tests(&output).is_empty();
+    output.ensure(has_failed || output.is_success(), "the test could not run")?;
+    Ok(!has_failed)
+}
