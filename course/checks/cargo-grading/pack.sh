@@ -36,10 +36,11 @@ for change; do
     hangs-after-partition)
       edit client.rs "s/^    pub fn put(.*/& if value == \"14\" { $hang }/"
       ;;
-    # Only the final phase appends such a long value.
-    fails-final-phase)
-      edit client.rs 's/^    pub fn append(.*/& if value.len() > 12 { return; }/'
+    stale-reads)
+      edit server.rs 's/^    fn get(&self, args: &GetArgs.*/& if self.rf.get_state().1 {\
+        reply.value = self.state.lock().store.apply(Op::Get(args.clone())); return; }/'
       ;;
+    with-a-module) printf 'mod a { // file raft/src/raft/a.rs\n} // end of file a.rs\n' >>"$files/raft.rs" ;;
     # This happens at the start of the tests with one key or one partition.
     prints-100-mb)
       edit client.rs 's/^    pub fn put(.*/& if key == "k" || value == "13" { flood(); }/'

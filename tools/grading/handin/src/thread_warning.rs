@@ -46,11 +46,7 @@ pub(crate) fn warn_if_many_threads(cargo: Command, part: LabPart) {
     if !stats.busy.is_empty() {
         println!("The most common tasks were: {}.", stats.busy.join(", "));
     }
-    println!(
-        "This costs no points, but a grader with a low thread limit will simulate the tests \
-         instead\n\
-         of running them in real time."
-    );
+    println!("If your course's grader allows fewer threads, it cannot run the tests in real time.");
     match stats.busy.first() {
         Some(task) if task.ends_with(" handler") => println!("{HANDLER_THREAD_ADVICE}"),
         _ => println!("{RPC_THREAD_ADVICE}"),

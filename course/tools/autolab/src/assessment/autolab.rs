@@ -1,7 +1,7 @@
 //! Writes the assessment tar that an instructor imports into Autolab.
 
 use crate::options::{Options, SCORE_REPORTING_MARGIN_SECS};
-use crate::{job, settings, writeup};
+use crate::{cargo_job, job, settings, writeup};
 use anyhow::{Context, Result, ensure};
 use handin::tar_writer::TarWriter;
 use jiff::Timestamp;
@@ -34,16 +34,25 @@ pub fn write_assessment_tar(options: &Options) -> Result<()> {
 
     let yaml = settings::render_yaml(options, &now, handout_name)?;
     let ruby_module = settings::render_ruby_module(&name);
-    let makefile = job::render_makefile(
-        options,
-        options.job_timeout_secs() - SCORE_REPORTING_MARGIN_SECS,
-    )?;
+    let (makefile, autograde_tar) = match &handout {
+        Some(handout) if options.grade_with_cargo => (
+            cargo_job::render_makefile(options)?,
+            cargo_job::build_autograde_tar(options, &handout.contents)?,
+        ),
+        _ => {
+            let deadline_secs = options.job_timeout_secs() - SCORE_REPORTING_MARGIN_SECS;
+            (
+                job::render_makefile(options, deadline_secs)?,
+                job::build_autograde_tar(&options.grading, &[])?,
+            )
+        }
+    };
     let mut files = vec![
         AssessmentFile::new(&format!("{name}.yml"), yaml),
         AssessmentFile::new(&format!("{name}.rb"), ruby_module),
         AssessmentFile::new(&options.writeup_file_name(), writeup::render_page(options)?),
         AssessmentFile::new("autograde-Makefile", makefile),
-        AssessmentFile::new("autograde.tar", job::build_autograde_tar(&options.grading)?),
+        AssessmentFile::new("autograde.tar", autograde_tar),
     ];
     files.extend(handout);
 

@@ -17,7 +17,7 @@ const REGULAR_FILE_MODE: u32 = 0o644;
 /// and `run_autograder`, the grader's options, and the Makefile and `autograde.tar` that an Autolab
 /// job also gets.
 pub fn write_autograder_zip(options: &Options) -> Result<()> {
-    let autograde_tar = job::build_autograde_tar(&options.grading)?;
+    let autograde_tar = job::build_autograde_tar(&options.grading, &[])?;
     let write_error = || format!("cannot write {}", options.out.display());
     let mut zip = ZipWriter::new(File::create(&options.out).with_context(write_error)?);
     let mut add_file = |name: &str, contents: &[u8], mode: u32| {

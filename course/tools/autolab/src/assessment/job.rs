@@ -40,11 +40,14 @@ pub fn render_makefile(options: &Options, deadline_secs: u64) -> Result<String> 
 }
 
 /// Returns the contents of `autograde.tar`, which holds the workspace without the files that
-/// students submit. Fails if the hidden tests do not compile.
+/// students submit, and the `other_files`. Fails if the hidden tests do not compile.
 ///
 /// The same workspace always produces the same bytes, so a Docker image that was built from one
 /// archive remains valid for archives that are generated later.
-pub fn build_autograde_tar(grading: &grade::Options) -> Result<Vec<u8>> {
+pub fn build_autograde_tar(
+    grading: &grade::Options,
+    other_files: &[(&Path, &[u8])],
+) -> Result<Vec<u8>> {
     let temp_dir = tempfile::Builder::new()
         .prefix("assessment-")
         .tempdir()
@@ -56,7 +59,7 @@ pub fn build_autograde_tar(grading: &grade::Options) -> Result<Vec<u8>> {
     vendor_dependencies(staging)?;
     stub_out_non_linux_dependencies(staging)
         .context("cannot remove the dependencies for other platforms")?;
-    pack_as_nested_tar(staging, grading.hidden_tests())
+    pack_as_nested_tar(staging, grading.hidden_tests(), other_files)
         .with_context(|| format!("cannot pack {}", staging.display()))
 }
 
@@ -65,7 +68,11 @@ pub fn build_autograde_tar(grading: &grade::Options) -> Result<Vec<u8>> {
 ///
 /// The archives are nested because Autolab requires an uncompressed tar, and the inner archive is
 /// compressed because Autolab copies the tar for every submission.
-fn pack_as_nested_tar(directory: &Path, hidden: Option<&HiddenTests>) -> io::Result<Vec<u8>> {
+fn pack_as_nested_tar(
+    directory: &Path,
+    hidden: Option<&HiddenTests>,
+    other_files: &[(&Path, &[u8])],
+) -> io::Result<Vec<u8>> {
     let mut inner = TarWriter::new();
     inner.add_tree(directory)?;
     let mut gzip = GzEncoder::new(Vec::new(), Compression::best());
@@ -75,6 +82,9 @@ fn pack_as_nested_tar(directory: &Path, hidden: Option<&HiddenTests>) -> io::Res
     for (name, source) in hidden.iter().flat_map(|hidden| hidden.files()) {
         let path = Path::new(HIDDEN_TESTS_DIR).join(name);
         outer.add_file(&path, source.as_bytes(), FIXED_MTIME)?;
+    }
+    for (path, contents) in other_files {
+        outer.add_file(path, contents, FIXED_MTIME)?;
     }
     outer.finish()
 }

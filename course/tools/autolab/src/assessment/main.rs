@@ -6,6 +6,7 @@
 #![forbid(unsafe_code)]
 
 mod autolab;
+mod cargo_job;
 mod gradescope;
 mod job;
 mod options;
@@ -43,7 +44,9 @@ fn write_package(options: &Options) -> Result<()> {
     {
         eprintln!("{line}");
     }
-    smoke_test::grade_one_test(options)?;
+    if !options.grade_with_cargo {
+        smoke_test::grade_one_test(options)?;
+    }
     if options.gradescope {
         gradescope::write_autograder_zip(options)?;
     } else {

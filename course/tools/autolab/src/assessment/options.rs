@@ -1,5 +1,6 @@
 //! The command-line options and their validation.
 
+use crate::cargo_job;
 use crate::rust_version::RustVersion;
 use anyhow::{Context, Result, ensure};
 use clap::{CommandFactory, FromArgMatches, Parser};
@@ -76,6 +77,9 @@ pub struct Options {
     /// Write the zip for Gradescope instead of the tar for Autolab
     #[arg(long)]
     pub gradescope: bool,
+    /// Make Autolab's jobs run course/grade-with-cargo instead of the lab's grader
+    #[arg(long, requires = "handout", conflicts_with_all = ["gradescope", "timeout", "hidden"])]
+    pub grade_with_cargo: bool,
     /// The options for the grader in each job.
     #[command(flatten)]
     pub grading: grade::Options,
@@ -171,6 +175,9 @@ impl Options {
         validate_assessment_name(&self.assessment_name())?;
         self.time_zone()?;
         self.rust_version()?;
+        if self.grade_with_cargo {
+            return cargo_job::validate(self);
+        }
         validate_forwarded_args(&self.job_args())?;
         ensure!(
             self.gradescope || self.grading.hidden_feedback() != HiddenFeedback::AfterDueDate,

@@ -1,0 +1,87 @@
+//! Builds the files of a grading job that runs `course/grade-with-cargo` instead of the grader.
+
+use crate::job;
+use crate::options::Options;
+use anyhow::{Context, Result, ensure};
+use grade::lab::LabPart;
+use std::fs;
+use std::path::Path;
+
+const SCRIPT_PATH: &str = "course/grade-with-cargo";
+const MAKEFILE_TEMPLATE_PATH: &str = "course/tools/autolab/autograde-Makefile-cargo";
+
+/// Fails if the instructor asked for something that the script cannot do.
+pub fn validate(options: &Options) -> Result<()> {
+    ensure!(
+        options.grading.lab_part() == LabPart::Lab3A,
+        "--grade-with-cargo grades only 3A. Leave it out to grade another part."
+    );
+    for arg in script_args(options) {
+        ensure!(
+            arg == "--require-failover",
+            "--grade-with-cargo does not support {arg}. Leave out one of the two."
+        );
+    }
+    Ok(())
+}
+
+/// Returns the grader options that the instructor gave, except for the part.
+fn script_args(options: &Options) -> Vec<&str> {
+    let args = options.forwarded_args.split_whitespace();
+    args.filter(|arg| !arg.starts_with("--part=")).collect()
+}
+
+/// Returns the job's Makefile, which is the template preceded by the instructor's settings.
+pub fn render_makefile(options: &Options) -> Result<String> {
+    let template = String::from_utf8(read_workspace_file(options, MAKEFILE_TEMPLATE_PATH)?)?;
+    let submission = options.grading.lab_part().submission_file_name();
+    let args = script_args(options).join(" ");
+    let rust_version = options.rust_version()?;
+    Ok(format!(
+        "HANDIN = {submission}\nOPTIONS = {args}\nRUST_VERSION = {rust_version}\n\n{template}"
+    ))
+}
+
+/// Returns the grader's `autograde.tar`, which has the dependencies' source code, with the script
+/// and the handout added.
+pub fn build_autograde_tar(options: &Options, handout: &[u8]) -> Result<Vec<u8>> {
+    let script = read_workspace_file(options, SCRIPT_PATH)?;
+    let files = [
+        (Path::new("grade-with-cargo"), script.as_slice()),
+        (Path::new("handout.tar"), handout),
+    ];
+    job::build_autograde_tar(&options.grading, &files)
+}
+
+fn read_workspace_file(options: &Options, path: &str) -> Result<Vec<u8>> {
+    let path = options.grading.workspace.join(path);
+    fs::read(&path).with_context(|| format!("cannot read {} (check --workspace)", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::options::parse_test_command_line;
+
+    fn parse(args: &str) -> Options {
+        parse_test_command_line(&format!("--grade-with-cargo --handout lab3.tar {args}"))
+    }
+
+    #[test]
+    fn options_that_the_script_lacks_are_rejected() {
+        for (args, expected) in [("--part 2A", "only 3A"), ("--hunt 60", "--hunt=60")] {
+            let error = parse(args).validate().unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn the_makefile_passes_only_the_scripts_own_option() {
+        let options = parse("--part 3A --require-failover --rust-version 1.90.1");
+        options.validate().unwrap();
+        let makefile = render_makefile(&options).unwrap();
+        let expected_start =
+            "HANDIN = lab3-handin.tar\nOPTIONS = --require-failover\nRUST_VERSION = 1.90.1\n";
+        assert!(makefile.starts_with(expected_start), "{makefile}");
+    }
+}
