@@ -67,6 +67,7 @@ impl AppliedLogs {
             _ => labgob::decode(&msg.command).map(|(cmd, _): (Command, String)| cmd),
         };
         let cmd: Command = decoded.unwrap_or_else(|e| {
+            record::focus_on_server(server);
             panic!(
                 "apply error: server {server} applied an unknown command at index {index}\n  \
                  the bytes are not those of any command that was passed to `start`: {e}"

@@ -15,6 +15,7 @@
 //! | `9 saves 1` | Server 1 persists a snapshot. |
 //! | `9 state 1 4` | `get_state()` on server 1 returns term 4. |
 //! | `9 state 1 4 leader` | It also returns that server 1 is the leader. |
+//! | `9 claims 1 4` | The test sees that server 1 leads term 4, from `start` or `get_state`. |
 //! | `9 shutdown begins` | The test stops the cluster. |
 //! | `9 test fails` | The recording ends. |
 //! | `0 servers 5` | The cluster has five servers instead of three. |
@@ -75,6 +76,13 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
                     is_leader: words.get(4) == Some(&"leader"),
                 };
                 servers.record_state(at, at, parse_number(words[2]), state);
+            }
+            "claims" => {
+                let state = ServerState {
+                    term: parse_number(words[3]),
+                    is_leader: true,
+                };
+                servers.record_state(Duration::ZERO, at, parse_number(words[2]), state);
             }
             "executes" | "encodes" | "restores" => {
                 servers.record_service_event(parse_service_event(at, &words[1..]));

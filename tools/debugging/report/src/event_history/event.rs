@@ -24,7 +24,7 @@ pub(crate) struct Event {
     pub(crate) index: Option<u64>,
     /// Whether the diagnosis rests on this event.
     pub(crate) is_evidence: bool,
-    /// Whether the event is shown although it is not evidence, as a server's newest snapshot is.
+    /// Whether the event is shown although it is not evidence, as the last snapshot is.
     pub(super) is_pinned: bool,
     /// Whether this event is the root cause of the failure, which the test noticed only later.
     pub(crate) is_cause: bool,

@@ -66,7 +66,14 @@ pub(crate) fn partition_events(servers: &ClusterEvents) -> Vec<Event> {
             [] if position == 0 => continue,
             [] => event("the network was healed".to_string()).lasting_until(*at),
             [_, isolated] if isolated.len() == 1 => {
-                event(format!("server {} was disconnected", isolated[0])).lasting_until(next_change)
+                let server = isolated[0];
+                let was_isolated = position > 0 && changes[position - 1].1.contains(isolated);
+                let description = if was_isolated {
+                    format!("the network was healed, except for server {server}")
+                } else {
+                    format!("server {server} was disconnected")
+                };
+                event(description).lasting_until(next_change)
             }
             _ => event(format!(
                 "the network was partitioned: {}",
@@ -88,14 +95,19 @@ fn network_events(servers: &ClusterEvents) -> Vec<Event> {
         let next_change = settings
             .get(position + 1)
             .map_or(Duration::MAX, |(next, _)| *next);
-        let (description, until) = if current.is_unreliable && !previous.is_unreliable {
-            ("the network became unreliable", next_change)
-        } else if current.reorders {
-            ("the network began to reorder replies", next_change)
-        } else {
-            ("the network became reliable", at)
+        let mut add = |description, until| {
+            events.push(Event::new(at, Anchor::Network, description).lasting_until(until));
         };
-        events.push(Event::new(at, Anchor::Network, description).lasting_until(until));
+        match (previous.is_unreliable, current.is_unreliable) {
+            (false, true) => add("the network became unreliable", next_change),
+            (true, false) => add("the network became reliable", at),
+            _ => {}
+        }
+        match (previous.reorders, current.reorders) {
+            (false, true) => add("the network began to reorder replies", next_change),
+            (true, false) => add("the network stopped reordering replies", at),
+            _ => {}
+        }
     }
     events
 }
@@ -220,6 +232,34 @@ mod tests {
         let describe = |group: &LifecycleGroup| group.describe(&Steps::NONE);
         let descriptions: Vec<String> = groups.iter().map(describe).collect();
         assert_eq!(descriptions, ["server 0 crashed and restarted"; 2]);
+    }
+
+    #[test]
+    fn fault_that_goes_on_is_not_reported_as_beginning_or_ending() {
+        let mut servers = ClusterEvents::default();
+        servers.count = 3;
+        for server in 0..3 {
+            servers.record_lifecycle(Duration::ZERO, server, true);
+        }
+        for (at, other, is_connected) in [(0, 1, true), (0, 2, true), (1, 1, false), (1, 2, false)]
+        {
+            servers.record_link(at * 100 * MILLISECOND, 0, other, is_connected);
+        }
+        servers.record_link(200 * MILLISECOND, 0, 1, true);
+        for reorders in [true, false] {
+            servers.update_network_faults(300 * MILLISECOND, |faults| {
+                faults.is_unreliable = true;
+                faults.reorders = reorders;
+            });
+        }
+        let events = fault_events(&servers, &Steps::NONE, &|_| true);
+        let texts = Vec::from_iter(events.iter().map(|event| &event.description));
+        let expected = [
+            "the network was partitioned: 0 | 1 | 2",
+            "the network was healed, except for server 2",
+            "the network stopped reordering replies",
+        ];
+        assert_eq!(texts, expected);
     }
 
     #[test]

@@ -1,6 +1,6 @@
-//! Tells which snapshot a server has, however long ago it got it.
+//! Finds the newest snapshot that a server's Raft was offered, however long ago that was.
 //!
-//! The lab cannot read the persisted state, so this relies on the snapshots that Raft was given.
+//! The lab cannot read the persisted state, so it does not know whether Raft kept that snapshot.
 
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::explain::service_analysis::ServiceAnalysis;
@@ -15,21 +15,16 @@ pub(super) struct SeenSnapshot {
 }
 
 impl SeenSnapshot {
-    /// Returns the text that follows the event's description.
+    /// Returns the text that follows the event's description, unless that has the index already.
     pub(super) fn remark(&self) -> String {
-        let relation = if self.is_exact {
-            "up to index"
-        } else {
-            "taken after entry"
-        };
-        format!(
-            " (its newest snapshot that the lab recognized, {relation} {})",
-            self.index
-        )
+        if self.is_exact {
+            return String::new();
+        }
+        format!(" (probably a snapshot, after entry {})", self.index)
     }
 }
 
-/// Returns the snapshot with the highest index that `server` had taken or received by `time`.
+/// Returns the snapshot with the highest index that `server` had been offered by `time`.
 pub(super) fn find_latest_snapshot(
     analysis: &ServiceAnalysis<'_, '_>,
     server: usize,
@@ -92,4 +87,22 @@ fn find_encoded_snapshot(
         index: applies.last()?.index?,
         is_exact: false,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::analysis::inference::Analysis;
+    use crate::analysis::test_fixtures::{MILLISECOND, recording_from_script};
+    use crate::event_history::event_history;
+    use record::Focus;
+
+    #[test]
+    fn old_snapshot_is_shown_without_a_claim_that_raft_kept_it() {
+        let mut recording = recording_from_script("10 takes 0 7; 20 apply 0 8 a; 30 apply 0 9 b");
+        recording.end = 50 * MILLISECOND;
+        recording.focus = Some(Focus::Server(0));
+        let history = event_history(&Analysis::new(&recording), false);
+        let first = &history.events[0].description;
+        assert_eq!(first, "server 0 was asked for snapshot(7)");
+    }
 }

@@ -3,7 +3,7 @@
 //! This needs no checker, so it also works for a bug that none of them knows. Each entry of that
 //! period is in a row of the story, or in its list of omitted entries.
 
-use super::event::Event;
+use super::event::{Anchor, Event};
 use super::subject::Subject;
 use super::summary::Summary;
 use super::wording::{Detail, describe, describe_all};
@@ -87,6 +87,7 @@ impl Likeness {
                 is_granted: None | Some(true),
                 ..
             }
+            | Likeness::Persist(_)
             | Likeness::State { .. } => Importance::Routine,
             _ => Importance::Normal,
         }
@@ -217,7 +218,11 @@ pub(super) fn merge_events(
     let entries = members.iter().flat_map(|member| &member.entries);
     let entries = entries.copied().collect();
     let mut row = members.pop()?;
-    row.description = format!("{summary} ({count} times since {since})");
+    row.description = match row.anchor {
+        // Only the changes of a state are recorded, so the number of calls is unknown.
+        Anchor::Role(_) => format!("{summary} (since {since})"),
+        _ => format!("{summary} ({count} times since {since})"),
+    };
     row.summary = Some(summary);
     row.entries = entries;
     for member in members {
@@ -403,12 +408,20 @@ mod tests {
     }
 
     #[test]
+    fn leader_that_the_test_saw_is_not_attributed_to_get_state() {
+        assert_eq!(
+            tell("10 claims 0 4", Some(Focus::Server(0)), 9).0,
+            ["server 0 told the test that it was leader in term 4"]
+        );
+    }
+
+    #[test]
     fn terms_share_a_row_as_a_range_until_one_goes_down() {
         let script = "10*3+10 state 0 0++; 50 state 0 1";
         assert_eq!(
             tell(script, Some(Focus::Server(0)), 9).0,
             [
-                "get_state() on server 0 returned term 0 to 2, not leader (3 times since 0.0100 s)",
+                "get_state() on server 0 returned term 0 to 2, not leader (since 0.0100 s)",
                 "get_state() on server 0 returned term 1, not leader"
             ]
         );

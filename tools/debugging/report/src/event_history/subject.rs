@@ -1,9 +1,11 @@
 //! Chooses the server that a failure is about, and the period in which it went wrong.
 
+use crate::analysis::client_request::ClientRequest;
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
+use crate::explain::trace::MIN_STUCK_OPERATION_TIME;
 use crate::partitions::partition_changes;
-use record::Focus;
+use record::{Focus, HistoryEntry};
 use std::time::Duration;
 
 /// The server whose story a failure tells.
@@ -57,11 +59,33 @@ impl Subject {
                 Some(since_last_delivery(server, last, end.max(last)))
             }
             Some(Focus::Operation(_)) | None => {
-                let server = find_stuck_server(analysis)?;
+                let server = match analysis.focused_operation() {
+                    Some(operation) if !is_wait_for_servers(analysis, operation) => {
+                        find_answering_server(analysis, operation)?
+                    }
+                    _ => find_stuck_server(analysis)?,
+                };
                 Some(since_last_delivery(server, end, end))
             }
         }
     }
+}
+
+/// Whether the failure may be that `operation` took too long. If a clerk's operation returned or
+/// had only just begun, the failure is a wrong result or a panic, and no server held it up.
+fn is_wait_for_servers(analysis: &Analysis<'_>, operation: &HistoryEntry) -> bool {
+    let call = &operation.call;
+    call.what.key().is_none()
+        || (operation.ret.is_none() && call.at + MIN_STUCK_OPERATION_TIME <= analysis.end)
+}
+
+/// Returns the server whose reply completed `operation`, if that is known.
+fn find_answering_server(analysis: &Analysis<'_>, operation: &HistoryEntry) -> Option<usize> {
+    let is_answer = |request: &&ClientRequest| {
+        analysis.operations[request.operation].id == operation.id
+            && request.is_success == Some(true)
+    };
+    analysis.requests.iter().rfind(is_answer)?.server
 }
 
 /// Returns the server that holds up a test that waits. That is one that does not respond, or else

@@ -10,7 +10,7 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 /// How long an operation must have waited to count as stuck. The hunt allows it 5 s.
-pub(super) const MIN_STUCK_OPERATION_TIME: Duration = Duration::from_secs(4);
+pub(crate) const MIN_STUCK_OPERATION_TIME: Duration = Duration::from_secs(4);
 
 /// The trace of a failure that a client saw.
 pub(crate) struct Trace<'a> {

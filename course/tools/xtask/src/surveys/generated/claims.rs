@@ -58,6 +58,10 @@ const STATEMENTS: &[(&str, Predicate)] = &[
         r"@ get_state\(\) on server $s returned term $t, leader",
         was_leader,
     ),
+    (
+        "@ server $s told the test that it was leader in term $t",
+        was_leader,
+    ),
     (r"server $s forget entry $i \(term $t\)", |c| {
         c.was_ever(|state| state.has_entry(c.index, c.term))
     }),

@@ -6,7 +6,7 @@
 
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::diagnosis::Diagnosis;
-use crate::analysis::inference::{AdvertisedLog, Analysis};
+use crate::analysis::inference::{AdvertisedLog, Analysis, distinct_leader_requests};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::running_max::RunningMax;
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
@@ -22,6 +22,14 @@ const MAX_TERMS_SEARCHED: usize = 8;
 
 const COMMIT_INDEX_AT_STARTUP_HELP: &str =
     "after a restart, commitIndex starts at 0, or at the end of the snapshot";
+
+const FOLLOWER_COMMIT_RULE: &str = "a follower commits only up to leaderCommit (Figure 2, \
+    AppendEntries, step 5)";
+
+const FOLLOWER_COMMIT_HELP: &str =
+    "in AppendEntries, raise commitIndex to the lower of leaderCommit and the last new entry";
+
+const APPLY_COMMITTED_HELP: &str = "apply an entry only once commitIndex has reached it";
 
 /// An [`Analysis`] plus its lazily computed [`LogEvidence`], which is expensive and which several
 /// checkers need.
@@ -610,17 +618,38 @@ impl<'a> LogEvidence<'a> {
                                too soon."
         );
         let majority_rule = "an entry is committed only once a majority has it (section 5.3)";
-        if restart.is_some() {
-            return Diagnosis::new(summary, majority_rule)
+        let has_newer_leader = analysis.rpcs.iter().any(|rpc| {
+            rpc.kind == RpcKind::Append
+                && rpc.to == server
+                && rpc.has_arrived_by(cause.time())
+                && rpc.arrived >= restart.map(|restart| restart.time())
+                && rpc.term > Some(self.max_leader_term[server])
+        });
+        // If leaderCommit is unknown, the follower may have done as it was told.
+        let is_follower = has_newer_leader && !self.has_unknown_commit[server];
+        // A leader may have been deposed between committing the entry and applying it.
+        let has_sent_entry = distinct_leader_requests(analysis).any(|rpc| {
+            rpc.from == server && rpc.sent <= cause.time() && rpc.last_index() >= Some(index)
+        });
+        if restart.is_some() || (is_follower && !has_sent_entry) {
+            let rule = if restart.is_some() {
+                majority_rule
+            } else {
+                FOLLOWER_COMMIT_RULE
+            };
+            return Diagnosis::new(summary, rule)
                 .with_offender(server)
                 .with_cause(cause)
                 .with_context(restart)
                 .note(format!(
                     "no leader had told it that entry {index} was committed"
                 ))
-                .help(COMMIT_INDEX_AT_STARTUP_HELP);
+                .help_if(restart.is_some(), COMMIT_INDEX_AT_STARTUP_HELP)
+                .help_if(is_follower, FOLLOWER_COMMIT_HELP)
+                .help(APPLY_COMMITTED_HELP);
         }
-        if analysis.is_majority(follower_count + 1) {
+        let may_have_led = self.max_leader_term[server] > 0;
+        if may_have_led && analysis.is_majority(follower_count + 1) {
             let rule = "a leader commits by counting replicas only for entries from its current \
                         term (Figure 8)";
             return Diagnosis::new(summary, rule)
@@ -630,7 +659,8 @@ impl<'a> LogEvidence<'a> {
                 .help(
                     "advance commitIndex to N only if a majority has entry N and log[N].term \
                      equals currentTerm",
-                );
+                )
+                .help_if(is_follower, FOLLOWER_COMMIT_HELP);
         }
         let no_leader = match commit_term {
             Some(term) => format!("no leader before term {term}"),
@@ -645,8 +675,14 @@ impl<'a> LogEvidence<'a> {
             .with_offender(server)
             .with_cause(cause)
             .note(replicas)
-            .help("check the majority calculation where the leader advances commitIndex")
-            .help(
+            .help_if(
+                may_have_led,
+                "check the majority calculation where the leader advances commitIndex",
+            )
+            .help_if(is_follower, FOLLOWER_COMMIT_HELP)
+            .help_if(!may_have_led, APPLY_COMMITTED_HELP)
+            .help_if(
+                may_have_led,
                 "reset matchIndex to 0 after an election; then set it from the request that \
                    succeeded, and ignore replies from earlier terms",
             )

@@ -326,7 +326,7 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
         .note(votes)
         .help_if(
             leader.source.is_none() && !has_campaigned,
-            "check that `get_state` returns true only on the leader",
+            "check that `get_state` and `start` return true only on the leader",
         )
         .help_if(
             analysis.is_majority(count_repliers(analysis, leader) + 1),

@@ -163,7 +163,7 @@ fn diagnose_skip_at_start(
         )
         .with_context(restart);
     if has_snapshots {
-        diagnosis.note("it had not decoded a snapshot of the earlier entries".to_string())
+        diagnosis.note("it had not read a snapshot of the earlier entries".to_string())
     } else {
         diagnosis.with_layer(Some(Layer::Raft))
     }

@@ -10,7 +10,7 @@ use crate::analysis::text::format_time;
 use crate::explain::client_requests::{ClientRequest, IdFields, return_time};
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, StartUse, WriteFault};
-use record::OpKind;
+use record::{Invocation, OpKind};
 use std::collections::{BTreeSet, HashSet};
 
 /// Finds an operation that went wrong because it had the same request ID as an earlier one.
@@ -20,23 +20,28 @@ pub(super) fn find_reused_request_id(analysis: &ServiceAnalysis<'_, '_>) -> Opti
     let ids = RequestIds::new(&analysis.requests, &analysis.operations);
     let (original, reuse) =
         find_write_with_old_id(analysis, &ids).or_else(|| find_get_with_old_id(analysis, &ids))?;
+    let is_same_client = original.client == reuse.client;
     let summary = match analysis.operations[reuse.operation].call.what {
         OpKind::Get(_) => {
             "reused request ID. A Get had the ID of an earlier one, and got its old result."
         }
-        _ => "reused request ID. A write was lost because it had the ID of an earlier one.",
+        _ if is_same_client => {
+            "reused request ID. A write was lost because it had the ID of an earlier one."
+        }
+        _ => "reused request ID. A write was lost because another clerk had used its ID.",
     };
-    let earlier = &analysis.operations[original.operation].call;
-    let is_same_client = original.client == reuse.client;
+    let later_write = find_write_after_rival_get(analysis, original, reuse);
+    let cited = later_write.unwrap_or(original);
+    let Invocation { who, what, at } = &analysis.operations[cited.operation].call;
+    let at = format_time(*at);
+    let note = match later_write {
+        Some(_) => format!("{who} had used that ID, and went on to {what} at {at}"),
+        None => format!("{who}'s {what} had that ID at {at}"),
+    };
     let diagnosis = Diagnosis::new(summary.to_string(), REQUEST_ID_RULE)
         .with_cause(reuse.cite_request())
-        .with_context(Some(original.cite_request()))
-        .note(format!(
-            "{}'s {} had that ID at {}",
-            earlier.who,
-            earlier.what,
-            format_time(earlier.at)
-        ))
+        .with_context(Some(cited.cite_request()))
+        .note(note)
         .help_if(
             is_same_client,
             "increment the sequence number for each new operation, but not for a retry",
@@ -44,6 +49,25 @@ pub(super) fn find_reused_request_id(analysis: &ServiceAnalysis<'_, '_>) -> Opti
         .help_if(!is_same_client, "give each clerk a random 64-bit ID")
         .with_layer(Some(Layer::Clerk));
     Some(diagnosis)
+}
+
+/// If `original` is another clerk's Get, returns that clerk's next write before `reuse` returned.
+/// Most servers remember only the IDs of writes, and take any lower one for a duplicate.
+fn find_write_after_rival_get<'a>(
+    analysis: &'a ServiceAnalysis<'_, '_>,
+    original: &ClientRequest,
+    reuse: &ClientRequest,
+) -> Option<&'a ClientRequest> {
+    if original.client == reuse.client || original.is_matched_by_value {
+        return None;
+    }
+    let returned_at = return_time(&analysis.operations[reuse.operation]);
+    analysis.requests.iter().find(|request| {
+        request.client == original.client
+            && request.is_matched_by_value
+            && request.operation > original.operation
+            && Some(request.sent) < returned_at
+    })
 }
 
 /// Returns a request whose ID a lost write reused, and the first request of that write.

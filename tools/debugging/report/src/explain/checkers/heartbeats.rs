@@ -100,7 +100,7 @@ impl DisruptiveElection<'_> {
                     5.1 and 5.2)";
         let waiting = match self.call.ended {
             Some(ended) => format!("the call did not return until {}", format_time(ended)),
-            None => "the call never returned".to_string(),
+            None => "the call had not returned by the end".to_string(),
         };
         Diagnosis::new(summary, rule)
             .with_offender(from)

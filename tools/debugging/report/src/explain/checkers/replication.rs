@@ -24,8 +24,8 @@ const MIN_SLOW_BACKTRACKING_TIME: Duration = Duration::from_secs(2);
 /// How long the lab's tests wait for agreement on a command.
 const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 
-const RESET_MATCH_INDEX_HELP: &str =
-    "if nextIndex cannot fall below matchIndex, reset matchIndex to 0 in each term";
+const FOLLOWER_HINT_HELP: &str =
+    "if a rejection has a hint, check that the follower's hint leads to an earlier prevLogIndex";
 
 const BACK_UP_RULE: &str =
     "after a rejection, a leader decrements nextIndex and retries (Figure 2, Leaders)";
@@ -131,7 +131,8 @@ fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Opti
             "server {to} rejected {} requests in a row",
             count_streak(analysis, rejection_count)
         ))
-        .help("lower nextIndex when a reply has success false and your own term");
+        .help("lower nextIndex when a reply has success false and your own term")
+        .help(FOLLOWER_HINT_HELP);
     Some(diagnosis)
 }
 
@@ -198,14 +199,13 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
         if may_have_prev_entry(analysis, first) {
             return None;
         }
+        // The leader may be following a wrong hint, so neither side is the offender.
         let summary = format!(
-            "no progress. Leader {from} kept sending server {to} a request that \
-                               it rejects."
+            "no progress. One request of leader {from} was rejected by server {to} again and again."
         );
         let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
-            .with_offender(from)
             .with_cause(first.cite_result())
-            .with_evidence(last.cite_request())
+            .with_evidence(last.cite_reply())
             .note(repetitions);
         Some(add_last_next_index_advance(diagnosis, analysis, last))
     })
@@ -223,12 +223,6 @@ fn add_last_next_index_advance(
         (rpc.from, rpc.to, rpc.term) == (from, to, stuck.term)
             && rpc.is_from_leader()
             && (rpc.kind == RpcKind::Snapshot || rpc.may_have_succeeded_by(stuck.sent))
-    });
-    let accepted = analysis.count_rpcs(TEST_START, |rpc| {
-        (rpc.from, rpc.to, rpc.term) == (from, to, stuck.term)
-            && rpc.is_from_leader()
-            && rpc.answered.is_some()
-            && rpc.is_granted != Some(false)
     });
     let last_index = progress.and_then(RaftRpc::last_index);
     let diagnosis = match (progress, last_index) {
@@ -254,18 +248,10 @@ fn add_last_next_index_advance(
                      sent, not from the leader's current log or snapshot",
                 )
         }
-        _ if !accepted.is_zero() => diagnosis.help(RESET_MATCH_INDEX_HELP),
-        _ => diagnosis
-            .note(format!(
-                "it had accepted nothing from leader {from} in this term"
-            ))
-            .help(RESET_MATCH_INDEX_HELP),
+        _ => diagnosis.help(FOLLOWER_HINT_HELP),
     };
     diagnosis
-        .help(
-            "check that a rejection lowers nextIndex, whatever its hint, but never below \
-             matchIndex + 1",
-        )
+        .help("lower nextIndex on a rejection, but not below matchIndex + 1 (1 in a new term)")
         .help_if(
             analysis.servers.has_snapshots,
             "send InstallSnapshot if the entry before nextIndex is no longer in the log",

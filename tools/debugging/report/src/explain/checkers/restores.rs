@@ -159,7 +159,7 @@ pub(super) fn find_stall_after_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> O
     let diagnosis = diagnose_unrestored_snapshot(snapshot)
         .with_evidence(commit.cite_request())
         .note(format!(
-            "by {}, its service had decoded neither that snapshot nor any later entry",
+            "by {}, its service had read neither that snapshot nor any later entry",
             format_time(analysis.end)
         ))
         .help("check that neither Raft's applier nor the service's apply loop is blocked");
@@ -186,7 +186,7 @@ fn acknowledged_snapshots<'a>(
 
 fn diagnose_unrestored_snapshot(snapshot: &RaftRpc) -> Diagnosis {
     let summary = format!(
-        "snapshot not restored. Server {} acknowledged a snapshot that its service never decoded.",
+        "snapshot not restored. Server {} acknowledged a snapshot that its service never read.",
         snapshot.to
     );
     Diagnosis::new(summary, RESTORE_RULE)

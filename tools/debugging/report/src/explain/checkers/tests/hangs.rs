@@ -41,6 +41,18 @@ fn trace_is_shown_whatever_the_diagnosis_is() {
 }
 
 #[test]
+fn clerk_that_fails_without_a_long_wait_is_not_blamed_on_a_server() {
+    let suspect = |end: &str| {
+        let recording = record_failure(&format!(
+            "{PENDING_PUT}; 12 ask 0 5 refused; {end} test fails"
+        ));
+        event_history(&Analysis::new(&recording), false).suspect_server()
+    };
+    assert_eq!(suspect("20"), None);
+    assert!(suspect("20000").is_some());
+}
+
+#[test]
 fn index_of_a_repeated_command_is_not_guessed() {
     // The RPCs show all of the copies, the first two, or the last two.
     for appends in [
