@@ -149,9 +149,17 @@ fn select_events(history: &EventHistory) -> Vec<&Event> {
     let mut events = Vec::from_iter(history.listed_events());
     let max_events =
         events.iter().filter(|event| event.is_required()).count() + MAX_EVENTS_IN_SHORT_LIST;
+    let is_too_long = |events: &[&Event], max_lines| {
+        let has_many_events = events.len() > max_events;
+        let has_many_lines = format_events(history, events).matches('\n').count() > max_lines;
+        if history.is_list_short {
+            has_many_events || has_many_lines
+        } else {
+            has_many_events && has_many_lines
+        }
+    };
     while let Some(max_lines) = history.max_event_lines
-        && (events.len() > max_events
-            || format_events(history, &events).matches('\n').count() > max_lines)
+        && is_too_long(&events, max_lines)
         && let Some(oldest) = events.iter().position(|event| !event.is_required())
     {
         events.remove(oldest);

@@ -389,6 +389,12 @@ mod tests {
     }
 
     #[test]
+    fn story_of_a_lost_command_follows_the_server_that_accepted_it() {
+        let (lines, _) = tell("10 start 1 1 a 1; 500 state 2 2 leader", None, 9);
+        assert_eq!(lines, ["start(a) on server 1 returned index 1, term 1"]);
+    }
+
+    #[test]
     fn heartbeats_are_the_first_to_be_left_out_and_each_is_counted() {
         let (lines, omitted_count) = tell(STUCK_FOLLOWER, None, 2);
         assert!(lines[1].contains("InstallSnapshot"), "{lines:?}");

@@ -89,7 +89,8 @@ fn find_answering_server(analysis: &Analysis<'_>, operation: &HistoryEntry) -> O
 }
 
 /// Returns the server that holds up a test that waits. That is one that does not respond, or else
-/// the one that is furthest behind, or else the newest leader.
+/// the one that is furthest behind, or else the last one to accept a command that none has applied,
+/// or else the newest leader.
 fn find_stuck_server(analysis: &Analysis<'_>) -> Option<usize> {
     if let Some((server, _)) = analysis.unresponsive {
         return Some(server);
@@ -104,6 +105,13 @@ fn find_stuck_server(analysis: &Analysis<'_>) -> Option<usize> {
     let fastest = servers.iter().max_by_key(last_applied)?;
     if last_applied(&slowest) < last_applied(&fastest) {
         return Some(*slowest);
+    }
+    let mut starts = analysis.servers.marks.iter().filter(|e| !e.is_applied());
+    if let Some(start) = starts.next_back()
+        && Some(start.index) > last_applied(&fastest)
+        && servers.contains(&start.server)
+    {
+        return Some(start.server);
     }
     let changes = analysis.role_changes().iter();
     let leaders = changes.filter(|change| change.is_leader() && servers.contains(&change.server));

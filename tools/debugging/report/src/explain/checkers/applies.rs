@@ -69,14 +69,14 @@ fn check_apply(
         .with_cause(Citation::of_command(apply))
         .with_context(previous.map(Citation::of_command))
         .with_context(snapshot.map(RaftRpc::cite_reply))
+        .help_if(
+            snapshot.is_some() && index > last_applied,
+            DELIVER_SNAPSHOT_HELP,
+        )
         .help("send on the apply channel from a single thread, in index order")
         .help_if(
             index <= last_applied,
             "check that neither commitIndex nor lastApplied can decrease",
-        )
-        .help_if(
-            snapshot.is_some() && index > last_applied,
-            DELIVER_SNAPSHOT_HELP,
         )
         .help_if(
             snapshot.is_some() && index <= last_applied,

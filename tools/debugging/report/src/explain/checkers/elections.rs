@@ -545,8 +545,12 @@ fn diagnose_denied_votes(denials: &[&RaftRpc], voter_log: LogEnd) -> Option<Diag
             "its own log was no more up-to-date: its last term was at most {}",
             voter_log.term?
         ))
+        .help("check each condition under which the reply denies the vote; equal logs get a vote")
         .help("clear votedFor whenever the term increases, and at no other time")
-        .help("compare the last terms first, and the last indexes only if those are equal");
+        .help_if(
+            voter_log.term > Some(0),
+            "compare the last terms first, and the last indexes only if those are equal",
+        );
     Some(diagnosis)
 }
 

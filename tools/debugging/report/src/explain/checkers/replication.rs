@@ -27,6 +27,9 @@ const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 const FOLLOWER_HINT_HELP: &str =
     "if a rejection has a hint, check that the follower's hint leads to an earlier prevLogIndex";
 
+const SEND_SNAPSHOT_HELP: &str =
+    "send InstallSnapshot if the entry before nextIndex is no longer in the log";
+
 const BACK_UP_RULE: &str =
     "after a rejection, a leader decrements nextIndex and retries (Figure 2, Leaders)";
 
@@ -248,14 +251,13 @@ fn add_last_next_index_advance(
                      sent, not from the leader's current log or snapshot",
                 )
         }
-        _ => diagnosis.help(FOLLOWER_HINT_HELP),
+        _ => diagnosis
+            .help_if(analysis.servers.has_snapshots, SEND_SNAPSHOT_HELP)
+            .help(FOLLOWER_HINT_HELP),
     };
     diagnosis
         .help("lower nextIndex on a rejection, but not below matchIndex + 1 (1 in a new term)")
-        .help_if(
-            analysis.servers.has_snapshots,
-            "send InstallSnapshot if the entry before nextIndex is no longer in the log",
-        )
+        .help_if(analysis.servers.has_snapshots, SEND_SNAPSHOT_HELP)
 }
 
 /// Finds a leader that lost seconds by decrementing `nextIndex` by only one per rejection.
