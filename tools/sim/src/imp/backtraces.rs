@@ -37,6 +37,11 @@ pub fn current_backtrace(max_frames: usize) -> Vec<usize> {
     addresses
 }
 
+/// Returns the code addresses of a backtrace, with the innermost one first.
+pub(crate) fn addresses_of(backtrace: &Backtrace) -> impl Iterator<Item = usize> {
+    backtrace.frames().iter().map(|frame| frame.ip() as usize)
+}
+
 /// Captures the description and backtrace of the calling thread, and stores them in `me`.
 pub(crate) fn capture_own_backtrace(me: &Thread, describe: fn() -> Option<String>) {
     let captured = CapturedBacktrace {

@@ -1,7 +1,7 @@
 //! Writes the report for a simulation in which every thread is blocked forever.
 
 use super::backtraces;
-use super::symbolize::symbolize_backtrace;
+use super::symbolize::symbolize;
 use super::thread::Thread;
 use super::thread_table::ThreadState;
 use crate::options::Hooks;
@@ -36,7 +36,7 @@ pub(crate) fn fail_with_report(me: &Thread, threads: &[DeadlockedThread], hooks:
         let name = captured.description.as_ref().unwrap_or(&deadlocked.name);
         // Writing to a `String` cannot fail.
         let _ = writeln!(report, "  thread \"{name}\" {}, at", deadlocked.state);
-        report += &(hooks.places)(&symbolize_backtrace(&captured.backtrace));
+        report += &(hooks.places)(&symbolize(backtraces::addresses_of(&captured.backtrace)));
     }
     (hooks.fail)(&report)
 }

@@ -2,7 +2,7 @@
 //!
 //! Unix systems without the simulator use this file too, with their own `thread_signals`.
 
-use super::symbolize::symbolize;
+use super::symbolize::{SymbolCache, symbolize};
 use super::thread_signals;
 use crate::options::Frame;
 use std::ffi::{c_int, c_void};
@@ -12,6 +12,9 @@ use std::time::{Duration, Instant};
 
 /// How long to wait for a thread to handle the signal.
 const SIGNAL_RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// How often to look for the response. It is short, because a hang may have thousands of threads.
+const RESPONSE_POLL_INTERVAL: Duration = Duration::from_micros(50);
 
 /// The value of [`REQUEST_STATE`] while no backtrace is requested.
 const NO_REQUEST: i32 = 0;
@@ -70,8 +73,12 @@ impl AddressBuffer {
 
     /// Returns the frames of the backtrace that was captured last.
     pub(crate) fn frames(&self) -> Vec<Frame> {
+        symbolize(self.addresses().into_iter())
+    }
+
+    fn addresses(&self) -> Vec<usize> {
         let addresses = self.0.iter().map(|address| address.load(Ordering::Relaxed));
-        symbolize(addresses.take_while(|address| *address != 0))
+        addresses.take_while(|address| *address != 0).collect()
     }
 }
 
@@ -105,7 +112,8 @@ pub(crate) fn hung_thread_backtrace(kernel_id: libc::pid_t) -> Vec<Frame> {
     let _guard = BACKTRACE_REQUEST_LOCK
         .lock()
         .unwrap_or_else(PoisonError::into_inner);
-    request_backtrace(kernel_id, libc::SA_ONSTACK).unwrap_or_default()
+    let addresses = request_backtrace(kernel_id, libc::SA_ONSTACK).unwrap_or_default();
+    symbolize(addresses.into_iter())
 }
 
 /// Returns the backtrace of each of the given kernel threads in this process.
@@ -117,24 +125,26 @@ pub(crate) fn kernel_thread_backtraces(kernel_ids: &[usize]) -> Vec<Vec<Frame>> 
         .lock()
         .unwrap_or_else(PoisonError::into_inner);
     let mut backtraces = Vec::new();
+    let mut cache = SymbolCache::default();
     for id in kernel_ids {
         let Ok(kernel_id) = libc::pid_t::try_from(*id) else {
             break;
         };
-        let Some(frames) = request_backtrace(kernel_id, 0) else {
+        let Some(addresses) = request_backtrace(kernel_id, 0) else {
             break;
         };
-        backtraces.push(frames);
+        backtraces.push(cache.symbolize(addresses.into_iter()));
     }
     backtraces.resize_with(kernel_ids.len(), Vec::new);
     backtraces
 }
 
-/// Signals a thread and waits for its backtrace. `sigaction_flags` are extra flags for the handler.
+/// Signals a thread and waits for the addresses of its backtrace. `sigaction_flags` are extra flags
+/// for the handler.
 ///
 /// Returns `None` if the thread does not respond in time, or if the handler of an earlier request
 /// is still writing to the buffer.
-fn request_backtrace(kernel_id: libc::pid_t, sigaction_flags: c_int) -> Option<Vec<Frame>> {
+fn request_backtrace(kernel_id: libc::pid_t, sigaction_flags: c_int) -> Option<Vec<usize>> {
     if kernel_id <= 0 {
         return Some(Vec::new());
     }
@@ -158,11 +168,11 @@ fn request_backtrace(kernel_id: libc::pid_t, sigaction_flags: c_int) -> Option<V
             advance_request(kernel_id, NO_REQUEST);
             return None;
         }
-        std::thread::sleep(Duration::from_millis(1));
+        std::thread::sleep(RESPONSE_POLL_INTERVAL);
         // A thread may exit before it handles the signal. Signal 0 only checks that it exists.
         is_alive = thread_signals::send_signal(kernel_id, 0);
     }
-    Some(RESPONSE_BACKTRACE.frames())
+    Some(RESPONSE_BACKTRACE.addresses())
 }
 
 #[cfg(test)]

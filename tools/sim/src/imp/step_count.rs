@@ -44,8 +44,8 @@ impl StepCount {
     pub(super) fn add(&mut self, thread: usize, weight: u64, heap_bytes: usize) -> bool {
         let growth = heap_bytes.saturating_sub(self.heap_bytes);
         self.heap_bytes = heap_bytes;
-        let weight = weight + (growth / HEAP_BYTES_PER_WEIGHT) as u64;
-        self.total += weight;
+        // Any thread may have grown the heap since the last step, so `thread` is not charged.
+        self.total += weight + (growth / HEAP_BYTES_PER_WEIGHT) as u64;
         if self.total > MAX_WEIGHT / 2 {
             *self.by_thread.entry(thread).or_default() += weight;
         }
@@ -61,5 +61,21 @@ impl StepCount {
         ids.sort_by_key(|id| Reverse(weights[id]));
         self.reset();
         ids
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn growth_of_the_heap_does_not_make_the_next_thread_busy() {
+        let mut count = StepCount::default();
+        let mut heap_bytes = 0;
+        while !count.add(1, POLL_WEIGHT, heap_bytes) {
+            count.add(2, WAKEUP_WEIGHT, heap_bytes);
+            heap_bytes += 1 << 20;
+        }
+        assert_eq!(count.take_busy_threads(), [2]);
     }
 }

@@ -1,13 +1,8 @@
 //! Resolves code addresses to file names, line numbers and function names.
 
 use crate::options::Frame;
-use backtrace::Backtrace;
+use std::collections::BTreeMap;
 use std::ffi::c_void;
-
-/// Returns the symbolized frames of a backtrace, with the innermost frame first.
-pub(crate) fn symbolize_backtrace(backtrace: &Backtrace) -> Vec<Frame> {
-    symbolize(backtrace.frames().iter().map(|frame| frame.ip() as usize))
-}
 
 /// Resolves code addresses to frames. An address in inlined code yields several frames, and an
 /// address without debug information yields none.
@@ -30,4 +25,21 @@ pub fn symbolize(addresses: impl Iterator<Item = usize>) -> Vec<Frame> {
         });
     }
     frames
+}
+
+/// Resolves each address only once, for the backtraces of many similar threads.
+#[derive(Default)]
+pub(crate) struct SymbolCache {
+    frames: BTreeMap<usize, Vec<Frame>>,
+}
+
+impl SymbolCache {
+    pub(crate) fn symbolize(&mut self, addresses: impl Iterator<Item = usize>) -> Vec<Frame> {
+        let mut frames = Vec::new();
+        for address in addresses {
+            let resolve = || symbolize(std::iter::once(address));
+            frames.extend_from_slice(self.frames.entry(address).or_insert_with(resolve));
+        }
+        frames
+    }
 }

@@ -62,8 +62,12 @@ fn stuck_call_gets_a_warning_before_the_time_limit() {
         .unwrap();
     let mut lines = BufReader::new(reader).lines().map(Result::unwrap);
     let warning = lines.find(|line| line.starts_with("warning: "));
-    let details = lines.next();
-    let thread = harness::CAN_SIMULATE.then(|| lines.nth(1).unwrap());
+    let is_help = |line: &String| line.contains("press Ctrl-C");
+    let details = if cfg!(unix) {
+        Vec::from_iter(lines.take_while(|line| !is_help(line))).join("\n")
+    } else {
+        lines.next().unwrap()
+    };
     child.kill().unwrap();
     child.wait().unwrap();
 
@@ -71,13 +75,12 @@ fn stuck_call_gets_a_warning_before_the_time_limit() {
         warning.unwrap(),
         "warning: the clerk's get(\"x\") has been stuck for 10 s. The test goes on."
     );
-    let details = details.unwrap();
-    let expected = "still in its handler: Sample.Touch to server 0, sent at";
+    let expected = if harness::CAN_SIMULATE {
+        "server 0: Sample.Touch handler; waits for a lock at"
+    } else {
+        "still in its handler: Sample.Touch to server 0, sent at"
+    };
     assert!(details.contains(expected), "{details}");
-    if let Some(thread) = thread {
-        let expected = "server 0: Sample.Touch handler; waits for a lock at";
-        assert!(thread.contains(expected), "{thread}");
-    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::simulation::with_simulation;
 use crate::imp::lock_owners::{self, PROBE_LOCK_COUNT};
 use crate::imp::stacks::Stack;
-use crate::imp::symbolize::symbolize_backtrace;
+use crate::imp::symbolize::SymbolCache;
 use crate::imp::thread::{CapturedBacktrace, Thread, is_simulated, unsimulated};
 use crate::imp::thread_table::ThreadState;
 use crate::imp::{backtraces, progress};
@@ -31,9 +31,10 @@ pub(crate) fn thread_stack(id: usize) -> Option<Stack> {
 pub(crate) fn thread_backtraces(me: &'static Thread, ids: &[usize]) -> Vec<Vec<Frame>> {
     let mut frames: Vec<Vec<Frame>> = ids.iter().map(|_| Vec::new()).collect();
     unsimulated(|| {
+        let mut cache = SymbolCache::default();
         for (frames, id) in frames.iter_mut().zip(ids) {
             if let Some(captured) = capture_backtrace(me, *id) {
-                *frames = symbolize_backtrace(&captured.backtrace);
+                *frames = cache.symbolize(backtraces::addresses_of(&captured.backtrace));
             }
         }
     });

@@ -3,12 +3,10 @@
 
 use super::simulation::{RecordedLockWait, with_simulation};
 use crate::imp::clock::Clock;
-use crate::imp::symbolize::symbolize;
+use crate::imp::symbolize::SymbolCache;
 use crate::imp::thread::{CapturedBacktrace, Thread, unsimulated};
 use crate::imp::{backtraces, progress};
 use crate::options::{Frame, LockWait, MAX_LOCK_WAITS};
-use std::collections::HashMap;
-use std::iter::once;
 use std::time::Duration;
 
 /// How many of the newest lock-wait records are searched to find out whether an ongoing wait
@@ -77,8 +75,8 @@ pub(crate) fn finish_recording() -> Vec<LockWait> {
                 waits.push(LockWait {
                     since: Duration::from_nanos(Clock::elapsed_at(record.since)),
                     until: Duration::from_nanos(Clock::elapsed_at(record.until)),
-                    waiter: cache.symbolize_capture(waiter),
-                    holder: cache.symbolize_capture(blocker),
+                    waiter: symbolize_capture(&mut cache, waiter),
+                    holder: symbolize_capture(&mut cache, blocker),
                 });
             }
         }
@@ -86,23 +84,8 @@ pub(crate) fn finish_recording() -> Vec<LockWait> {
     })
 }
 
-/// Caches the frames for each code address, because symbolizing is slow and most waits happen at
-/// the same few addresses.
-#[derive(Default)]
-struct SymbolCache(HashMap<usize, Vec<Frame>>);
-
-impl SymbolCache {
-    /// Returns the captured thread's description and its symbolized backtrace.
-    fn symbolize_capture(&mut self, captured: CapturedBacktrace) -> (String, Vec<Frame>) {
-        let mut frames = Vec::new();
-        for frame in captured.backtrace.frames() {
-            let address = frame.ip() as usize;
-            let cached = self
-                .0
-                .entry(address)
-                .or_insert_with(|| symbolize(once(address)));
-            frames.extend_from_slice(cached);
-        }
-        (captured.description.unwrap_or_default(), frames)
-    }
+/// Returns the captured thread's description and its symbolized backtrace.
+fn symbolize_capture(cache: &mut SymbolCache, captured: CapturedBacktrace) -> (String, Vec<Frame>) {
+    let frames = cache.symbolize(backtraces::addresses_of(&captured.backtrace));
+    (captured.description.unwrap_or_default(), frames)
 }

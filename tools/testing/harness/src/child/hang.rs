@@ -4,25 +4,30 @@
 
 mod blocked;
 mod findings;
+mod guards;
 mod live_threads;
+mod operation_trace;
 mod pending_rpc;
-mod recent_requests;
 mod snapshot;
+mod storm;
 #[cfg(test)]
 mod tests;
 mod thread_dump;
 mod wait_graph;
+mod warning;
 
-pub(super) use blocked::describe_blocked_threads;
 pub(super) use live_threads::LiveThreads;
-pub(super) use pending_rpc::format_pending_rpcs;
-pub(super) use recent_requests::format_recent_requests;
+pub(super) use storm::Storm;
+pub(super) use warning::{format_requests, print_threads};
 
 use super::solution_calls;
+use findings::Cause;
 use pending_rpc::oldest_pending_rpc;
+use record::Invocation;
 use report::{Diagnosis, Failure};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use storm::STORM_PERIOD;
 use thread_dump::{AwaitedServer, ThreadDump};
 use wait_graph::WaitGraph;
 
@@ -40,16 +45,62 @@ pub(super) fn add_pending_work(failure: &mut Failure) {
     add_to_appendix(failure, others);
 }
 
-/// Adds the threads that matter to the message, and the others to its appendix.
+/// Like [`add_pending_work`], for a failure whose headline names the stuck call.
+pub(super) fn add_pending_work_to_appendix(failure: &mut Failure) {
+    add_to_appendix(failure, &report::format_operations());
+}
+
+/// Adds any storm and the threads that matter to the message, and the others to its appendix.
 pub(super) fn add_threads(failure: &mut Failure, threads: &LiveThreads) {
-    let dump = ThreadDump::new(threads, find_awaited_server());
-    failure.add_note(dump.shown.trim_end());
+    let since = record::elapsed().saturating_sub(MIN_STUCK_TIME);
+    if is_idle_since(since) {
+        failure.add_note(&describe_storm(since).unwrap_or_default());
+    }
+    let dump = list_threads(threads);
+    if warning::has_shown(&dump) {
+        failure.add_note("Threads: as in the warning above");
+        add_to_appendix(failure, &dump.shown);
+    } else {
+        failure.add_note(dump.shown.trim_end());
+    }
     add_to_appendix(failure, &dump.omitted);
 }
 
-/// Lists the threads that matter.
-pub(super) fn format_threads(threads: &LiveThreads) -> String {
-    ThreadDump::new(threads, find_awaited_server()).shown
+/// Returns the lines about any storm and the blocked threads, for a test that has just waited for
+/// Raft in vain, for the time `wait`.
+pub(super) fn describe_blocked_threads(wait: Duration) -> Vec<String> {
+    let mut lines = Vec::from_iter(describe_storm(record::elapsed().saturating_sub(wait)));
+    lines.extend(blocked::describe_blocked_threads(wait));
+    lines
+}
+
+/// Whether no operation has ended since `time`.
+pub(super) fn is_idle_since(time: Duration) -> bool {
+    record::with_operations(|operations| operations.recently_ended().all(|op| op.ends_before(time)))
+}
+
+/// Describes a storm between servers. A clerk may retry at any rate, and its trace shows that.
+fn describe_storm(since: Duration) -> Option<String> {
+    let storm = Storm::find(since, STORM_PERIOD).filter(Storm::is_of_server)?;
+    Some(storm.format())
+}
+
+fn list_threads(threads: &LiveThreads) -> ThreadDump {
+    let graph = build_graph(threads);
+    let roots = find_cause(&graph).map_or(Vec::new(), |cause| cause.roots);
+    ThreadDump::new(&graph, &roots, find_awaited_server(), threads.crashed_count)
+}
+
+fn build_graph(threads: &LiveThreads) -> WaitGraph<'_> {
+    let mut graph = WaitGraph::new(&threads.groups, oldest_pending_rpc);
+    graph.keep_known_holders(&threads.stuck_holders);
+    graph
+}
+
+fn find_cause(graph: &WaitGraph<'_>) -> Option<Cause> {
+    let is_stuck = |call: Invocation| call.at + MIN_STUCK_TIME <= record::elapsed();
+    let awaited = find_awaited_server().filter(|_| oldest_clerk_call().is_some_and(is_stuck));
+    findings::find_cause(graph, awaited.map(|server| server.number))
 }
 
 fn add_to_appendix(failure: &mut Failure, lines: &str) {
@@ -57,15 +108,27 @@ fn add_to_appendix(failure: &mut Failure, lines: &str) {
     failure.appendix = appendix.trim_matches('\n').to_string();
 }
 
+/// Returns the operation of a clerk that has been pending the longest.
+pub(super) fn oldest_clerk_call() -> Option<Invocation> {
+    record::with_operations(|operations| {
+        let mut pending = operations.pending();
+        pending.find(|call| call.what.key().is_some()).cloned()
+    })
+}
+
 /// Returns the server that the oldest pending operation of a clerk waits for, if that is known.
 fn find_awaited_server() -> Option<AwaitedServer> {
     if record::out_of_scope().is_some() {
         return None;
     }
-    let call = recent_requests::oldest_clerk_call()?;
+    let call = oldest_clerk_call()?;
     if let Some(number) = pending_rpc::server_handling(&call) {
         let reason = "is handling the request";
-        return Some(AwaitedServer { number, reason });
+        return Some(AwaitedServer {
+            number,
+            reason,
+            client: call.who,
+        });
     }
     let servers = record::with_cluster_events(|events| {
         BTreeSet::from_iter(events.lives.iter().map(|event| event.server))
@@ -76,18 +139,18 @@ fn find_awaited_server() -> Option<AwaitedServer> {
     });
     let (_, number) = leaders.max()?;
     let reason = "last said that it leads";
-    Some(AwaitedServer { number, reason })
+    Some(AwaitedServer {
+        number,
+        reason,
+        client: call.who,
+    })
 }
 
 /// Explains a test that has ended in a hang, and adds the suspicious events to the recording.
 pub(super) fn diagnose_hang(threads: &LiveThreads) -> Option<Diagnosis> {
-    let stuck = sim::is_simulated().then(|| snapshot::stuck_threads(Duration::ZERO));
-    let graph = WaitGraph::new(
-        stuck.as_ref().unwrap_or(&threads.groups),
-        oldest_pending_rpc,
-    );
+    let graph = build_graph(threads);
     findings::record_calls_under_locks(&graph);
-    findings::diagnose(&graph)
+    Some(find_cause(&graph)?.diagnosis)
 }
 
 /// Explains why threads are stuck waiting for a lock, if any are. This does not affect a simulated
@@ -100,6 +163,6 @@ pub fn diagnose_stuck_threads() -> Option<Diagnosis> {
             LiveThreads::capture().groups
         };
         let graph = WaitGraph::new(&groups, oldest_pending_rpc);
-        findings::diagnose(&graph)
+        Some(findings::find_cause(&graph, None)?.diagnosis)
     })
 }

@@ -28,7 +28,7 @@ fn watch() -> ! {
     loop {
         match sim::os::wait_for_stdin(BUDGET_POLL_INTERVAL) {
             Some(StdinEvent::Closed) => std::process::exit(1),
-            Some(StdinEvent::Input) => stuck_warning::send_threads(),
+            Some(StdinEvent::Input) => stuck_warning::interrupt(),
             _ => {
                 if let Some(limit) = meter.poll() {
                     ipc::send_to_parent(ChildMessage::OverBudget { limit });

@@ -58,13 +58,16 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
             thread_peak::sample_kernel_threads();
         }
         watchdog::poll_watchdog(limit);
+        if let Some(headline) = stuck_warning::check_for_interrupt() {
+            watchdog::fail_after_interrupt(&headline);
+        }
         stuck_calls.poll();
     }
     watchdog::poll_watchdog(limit);
     if test_thread.join().is_err() {
         watchdog::fail("the test's thread exited without a result");
     }
-    stuck_warning::wait_until_printed();
+    stuck_warning::cancel();
     let leak_warning = watchdog::check_for_leaked_threads(&baseline);
     final_check::run();
     leak_warning

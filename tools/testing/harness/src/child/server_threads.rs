@@ -1,5 +1,5 @@
 //! Suspends the threads of crashed servers if they are about to exhaust a simulation's memory or
-//! time. Nothing here has any effect in real time.
+//! time. Nothing is suspended in real time.
 //!
 //! This is a last resort, because a running thread may wait for a suspended one in a way that the
 //! simulator cannot see, such as through a lock of `std`. A pass after a suspension counts, but a
@@ -9,7 +9,7 @@
 //! simulator's tags do, because each thread and task inherits the tag of the one that started it.
 
 use super::solution_calls::{SOLUTION_TAG, run_with_tag};
-use super::{ipc, lock_ignoring_poison};
+use super::{ipc, lock_ignoring_poison, thread_tags};
 use crate::protocol::ChildMessage;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -71,7 +71,10 @@ impl ServerThreads {
     /// Like [`run_as_solution`](crate::run_as_solution), but the threads and handlers that `f`
     /// creates belong to this server.
     pub fn enter<T>(self, f: impl FnOnce() -> T) -> T {
-        run_with_tag(self.tag, f)
+        let outer = thread_tags::replace(self.tag);
+        let result = run_with_tag(self.tag, f);
+        thread_tags::replace(outer);
+        result
     }
 
     /// Records that the server is cut off from the network and its disk, and is being killed.
@@ -79,6 +82,11 @@ impl ServerThreads {
         sim::retire_tag(self.tag);
         with_registry(|registry| registry.kill_times.insert(self.tag, record::elapsed()));
     }
+}
+
+/// Whether the server whose threads have this tag has been killed.
+pub(super) fn is_killed(tag: usize) -> bool {
+    with_registry(|registry| registry.kill_times.contains_key(&tag))
 }
 
 pub(super) fn has_suspended_threads() -> bool {

@@ -1,12 +1,11 @@
 //! Warns about a call into the solution that is stuck, so that a student in real time need not wait
 //! for the time limit. This cannot fail the test, because the other servers may be enough to pass.
 
-use super::hang::{self, LiveThreads};
-use super::{ipc, lock_ignoring_poison, output, thread_list};
+use super::{finish, hang, ipc, lock_ignoring_poison, output, thread_list};
 use crate::protocol::ChildMessage;
 use crate::terminal::wrap_message;
 use std::sync::Mutex;
-use std::thread::JoinHandle;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// How long a call must be stuck before the user is warned. Even an RPC to a disconnected server
@@ -17,9 +16,14 @@ const STUCK_WARNING_DELAY: Duration = Duration::from_secs(10);
 /// machine was overloaded or asleep.
 const MAX_POLL_GAP: Duration = Duration::from_secs(2);
 
-/// The thread that prints the warning. Its backtraces can take long on a busy machine, and the
-/// watchdog must notice the time limit meanwhile.
-static WARNING_THREAD: Mutex<Option<JoinHandle<()>>> = Mutex::new(None);
+/// The thread that prints the warning. Its backtraces and its trace can take long on a busy
+/// machine, and the watchdog must notice the time limit meanwhile.
+const WARNING_THREAD_NAME: &str = "harness-warning";
+
+/// Whether the test has returned. The lock is held while a part of the warning is printed.
+static HAS_TEST_RETURNED: Mutex<bool> = Mutex::new(false);
+
+static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// Watches for a stuck call during a test in real time.
 #[derive(Default)]
@@ -38,10 +42,9 @@ impl StuckCallMonitor {
         {
             // If no thread can be started, the next poll tries again.
             let thread = std::thread::Builder::new()
-                .name("harness-warning".to_string())
+                .name(WARNING_THREAD_NAME.to_string())
                 .spawn(move || print_warning(&call));
             self.has_warned = thread.is_ok();
-            *lock_ignoring_poison(&WARNING_THREAD) = thread.ok();
         }
     }
 
@@ -57,61 +60,76 @@ impl StuckCallMonitor {
     }
 }
 
-/// Waits for a warning that is still being printed, so that it comes before the test's result.
-pub(super) fn wait_until_printed() {
-    let thread = lock_ignoring_poison(&WARNING_THREAD).take();
-    if let Some(thread) = thread {
-        // A panic on that thread has already failed the test.
-        let _ = thread.join();
+/// Drops the rest of a warning that is still being prepared, because it would follow the result.
+pub(super) fn cancel() {
+    *lock_ignoring_poison(&HAS_TEST_RETURNED) = true;
+}
+
+/// Whether the calling thread prepares the warning. A panic there must not fail the test.
+pub(super) fn is_warning_thread() -> bool {
+    std::thread::current().name() == Some(WARNING_THREAD_NAME)
+}
+
+/// Prints a part of the warning, unless the test is over. Returns whether it did.
+fn print_part(text: &str) -> bool {
+    let has_returned = lock_ignoring_poison(&HAS_TEST_RETURNED);
+    let is_running = !*has_returned && !finish::has_failed();
+    if is_running {
+        output::write_stderr(&wrap_message(text));
     }
+    is_running
 }
 
 fn print_warning(call: &str) {
-    let mut text = format!(
-        "\nwarning: {call} has been stuck for {} s. The test goes on.\n{}{}",
-        STUCK_WARNING_DELAY.as_secs(),
-        hang::format_pending_rpcs(),
-        hang::format_recent_requests()
-    );
-    if thread_list::may_take_backtraces() {
-        text += &hang::format_threads(&LiveThreads::capture());
-    } else if cfg!(unix) {
-        ipc::send_to_parent(ChildMessage::ThreadsOnRequest);
-        text += "  help: press Ctrl-C to stop the test and see the line that each thread is at\n";
+    ipc::send_to_parent(ChildMessage::Stuck);
+    let seconds = STUCK_WARNING_DELAY.as_secs();
+    let headline = format!("warning: {call} has been stuck for {seconds} s. The test goes on.");
+    hang::print_threads(|threads| print_part(&format!("\n{headline}\n{threads}")));
+    // The analysis could slow down a test that is being graded, and that may still pass.
+    if ipc::request().is_some_and(|request| request.is_untrusted) {
+        return;
     }
-    output::write_stderr(&wrap_message(&text));
+    let mut text = std::panic::catch_unwind(hang::format_requests).unwrap_or_default();
+    if cfg!(unix) {
+        let gain = match thread_list::may_take_backtraces() {
+            true => "any diagnosis",
+            false => "each thread's line",
+        };
+        text += &format!("  help: press Ctrl-C to get the whole failure now, with {gain}\n");
+    }
+    print_part(&text);
 }
 
-/// Sends the list of threads to the parent, which is about to end the test after Ctrl-C.
-pub(super) fn send_threads() {
-    thread_list::allow_backtraces();
-    let text = hang::format_threads(&LiveThreads::capture());
-    ipc::send_to_parent(ChildMessage::Threads { text });
+/// Notes that the user has pressed Ctrl-C after the warning.
+pub(super) fn interrupt() {
+    IS_INTERRUPTED.store(true, Ordering::Relaxed);
+}
+
+/// After Ctrl-C, returns the headline of the failure. If no call is stuck any longer, the test has
+/// not failed, so this exits the process instead.
+pub(super) fn check_for_interrupt() -> Option<String> {
+    if !IS_INTERRUPTED.load(Ordering::Relaxed) {
+        return None;
+    }
+    let now = record::elapsed();
+    let Some(call) = find_stuck_call(now.saturating_sub(STUCK_WARNING_DELAY)) else {
+        std::process::exit(1);
+    };
+    Some(format!("interrupted while {call} was stuck"))
 }
 
 /// Names a call that has been pending since `cutoff`, if there is one.
 fn find_stuck_call(cutoff: Duration) -> Option<String> {
-    if let Some((server, since)) = record::unresponsive_server()
-        && since <= cutoff
-    {
-        return Some(format!("a call of `get_state` on server {server}"));
-    }
-    if let Some((function, since)) = record::oldest_solution_call()
-        && since <= cutoff
+    if let Some((function, began_at)) = record::oldest_solution_call()
+        && began_at <= cutoff
     {
         return Some(format!("a call of `{function}`"));
     }
-    record::with_operations(|operations| {
-        // One clerk may be cut off for a long time, so it is stuck only if the others have been
-        // idle for half of that time too.
-        let is_idle = operations
-            .recently_ended()
-            .all(|operation| operation.ends_before(cutoff + STUCK_WARNING_DELAY / 2));
-        let call = operations
-            .pending()
-            .find(|call| call.what.key().is_some() && call.at <= cutoff)?;
-        is_idle.then(|| format!("the clerk's {}", call.what))
-    })
+    // One clerk may be cut off for a long time, so it is stuck only if the others have been idle
+    // for half of that time too.
+    let call = hang::oldest_clerk_call().filter(|call| call.at <= cutoff)?;
+    hang::is_idle_since(cutoff + STUCK_WARNING_DELAY / 2)
+        .then(|| format!("the clerk's {}", call.what))
 }
 
 #[cfg(test)]

@@ -37,8 +37,8 @@ pub(super) struct ChildResults {
     pub(super) has_suspended_threads: bool,
     /// The limit that the work after the verdict exceeded, such as "5 s of CPU time".
     pub(super) exceeded_budget: Option<String>,
-    pub(super) has_threads_on_request: bool,
-    pub(super) threads: Option<String>,
+    /// Whether the child has warned that a call is stuck.
+    pub(super) is_stuck: bool,
     pub(super) warnings: Vec<String>,
     /// The warning about the first thread that panicked after the test passed.
     pub(super) late_panic: Option<String>,
@@ -116,8 +116,7 @@ impl ChildResults {
                     self.exceeded_budget = Some(limit);
                 }
             }
-            ChildMessage::ThreadsOnRequest => self.has_threads_on_request = true,
-            ChildMessage::Threads { text } => self.threads = Some(text),
+            ChildMessage::Stuck => self.is_stuck = true,
             ChildMessage::Warning { text } => self.store_warning(text),
             ChildMessage::UncheckedRule { text } => {
                 self.unchecked_rule = Some(text.clone());

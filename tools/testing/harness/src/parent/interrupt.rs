@@ -4,15 +4,15 @@
 //! each has its own process group.
 
 use super::child_process::ChildProcess;
-use super::child_results::ReportedResult;
-use crate::protocol::RunRequest;
+use super::child_results::{ChildResults, ReportedResult};
+use crate::protocol::{RESULT_SEPARATOR, RunRequest};
 use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
 use parking_lot::Mutex;
 use std::io::Write;
 use std::time::{Duration, Instant};
 
-/// How long a stuck child may take to list its threads. A second Ctrl-C ends the wait.
-const THREAD_LIST_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a stuck child may take to report its failure. A second Ctrl-C ends the wait.
+const FAILURE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The number of watches that are deferring Ctrl-C. The last one lets it end the process.
 static DEFERRAL_COUNT: Mutex<usize> = Mutex::new(0);
@@ -41,7 +41,7 @@ impl InterruptWatch<'_> {
         if self.is_deferring && sim::os::was_interrupted() {
             let text = self
                 .describe_failure(child)
-                .unwrap_or_else(|| self.list_threads(child));
+                .unwrap_or_else(|| self.fail_stuck_test(child));
             let _ = std::io::stderr().write_all(text.as_bytes());
             self.stop_deferring();
             loop {
@@ -55,7 +55,7 @@ impl InterruptWatch<'_> {
         let is_shown = request.simulation.as_ref().is_none_or(|run| run.is_shown);
         let has_failed =
             request.first_run_output.is_some() || child.results.has_provisional_failure();
-        is_shown && !request.is_untrusted && (has_failed || child.results.has_threads_on_request)
+        is_shown && !request.is_untrusted && (has_failed || child.results.is_stuck)
     }
 
     fn describe_failure(&self, child: &ChildProcess) -> Option<String> {
@@ -84,16 +84,31 @@ impl InterruptWatch<'_> {
         Some(text)
     }
 
-    fn list_threads(&self, child: &mut ChildProcess) -> String {
-        child.request_threads();
-        let deadline = Instant::now() + THREAD_LIST_TIMEOUT;
-        child.supervise_until(deadline, |results| results.threads.is_some(), &mut |_| {});
-        let threads = child.results.threads.as_deref();
-        let threads = threads.unwrap_or("Its threads could not be listed.\n");
-        wrap_message(&format!(
-            "\n{} was interrupted.\n{threads}",
-            self.request.test
-        ))
+    /// Makes a stuck child fail its test, and returns what remains to be printed.
+    fn fail_stuck_test(&self, child: &mut ChildProcess) -> String {
+        child.request_failure();
+        let mut result: Option<String> = None;
+        let on_output = &mut |line: &[u8]| match &mut result {
+            Some(text) => *text += &String::from_utf8_lossy(line),
+            None => {
+                result = line
+                    .ends_with(RESULT_SEPARATOR.as_bytes())
+                    .then(String::new)
+            }
+        };
+        let deadline = Instant::now() + FAILURE_TIMEOUT;
+        child.supervise_until(deadline, ChildResults::is_over_budget, on_output);
+        child.kill_and_drain(on_output);
+        let test = &self.request.test;
+        match (
+            child.results.has_final_result(),
+            self.request.inherits_stderr,
+        ) {
+            (true, true) => String::new(),
+            (true, false) => format!("\n{test}:\n{}", result.unwrap_or_default()),
+            (false, _) => (self.describe_failure(child))
+                .unwrap_or_else(|| format!("\n{test} was interrupted.\n")),
+        }
     }
 
     fn stop_deferring(&mut self) {

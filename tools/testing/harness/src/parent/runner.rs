@@ -286,6 +286,7 @@ pub(super) fn run_child(
     // The code under test could find the token in its own process's memory, but nowhere else.
     request.token = format!("{:032x}", rand::random::<u128>());
     request.is_untrusted = trust == TrustLevel::Foreign;
+    request.inherits_stderr = trust == TrustLevel::Own;
     if !request.is_recorded {
         request.options.report_policy = ReportPolicy::Never;
     }

@@ -21,7 +21,7 @@ const STARTUP_TIME: Duration = Duration::from_millis(50);
 
 /// Returns a line for each group of threads that has been blocked for most of the test's `wait`, or
 /// for [`MIN_STUCK_TIME`]. Threads that are known to wait only for work are left out.
-pub(in crate::child) fn describe_blocked_threads(wait: Duration) -> Vec<String> {
+pub(super) fn describe_blocked_threads(wait: Duration) -> Vec<String> {
     let min_wait = (wait / 2).clamp(MIN_BLOCKED_TIME, MIN_STUCK_TIME);
     let mut threads = list_blocked_threads();
     threads.retain(|_, thread| thread.state.waited >= min_wait && is_in_running_server(thread));

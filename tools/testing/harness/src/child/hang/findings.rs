@@ -1,6 +1,7 @@
 //! Turns the wait-for graph into a diagnosis.
 
-use super::wait_graph::{LockId, Node, WaitGraph, wait_reason};
+use super::wait_graph::{Basis, LockId, Node, WaitGraph, wait_reason};
+use crate::child::deadlock;
 use crate::child::thread_groups::{ThreadGroup, sum_by_name};
 use crate::child::thread_status::ThreadStatus;
 use crate::child::wait_reason::WaitReason;
@@ -15,18 +16,49 @@ const RELEASE_LOCK_BEFORE_RPC_HELP: &str =
 /// The maximum number of source lines that a diagnosis lists for the waiting threads.
 const MAX_LISTED_WAIT_LOCATIONS: usize = 4;
 
-/// Explains the likeliest cause in `graph`, which is a cycle or else the end of a path.
-pub(super) fn diagnose(graph: &WaitGraph<'_>) -> Option<Diagnosis> {
-    if let Some(diagnosis) = diagnose_rpc_cycle(graph) {
-        return Some(diagnosis);
+/// The threads that hold the others up, and the diagnosis that names them.
+pub(super) struct Cause {
+    pub(super) roots: Vec<Node>,
+    pub(super) diagnosis: Diagnosis,
+}
+
+/// Finds the likeliest cause in `graph`, which is a cycle or else the end of a path. `awaited` is
+/// the server for which a clerk has long been waiting.
+pub(super) fn find_cause(graph: &WaitGraph<'_>, awaited: Option<usize>) -> Option<Cause> {
+    if let Some(cause) = diagnose_lock_cycle(graph).or_else(|| diagnose_rpc_cycle(graph)) {
+        return Some(cause);
     }
     // Raft's applier waits for the service, so a stuck service explains a stuck Raft.
     let held_locks = find_held_locks(graph).into_iter();
-    let held = held_locks.min_by_key(|held| (held.server, !is_in_service(held.holder())))?;
-    if held.status.wait_reason == WaitReason::ChannelSend && !is_in_service(held.holder()) {
-        return diagnose_blocked_service(graph, held.server).or_else(|| Some(held.diagnosis()));
+    let Some(held) = held_locks.min_by_key(|held| {
+        let is_elsewhere = Some(held.server) != awaited;
+        (is_elsewhere, held.server, !is_in_service(held.holder()))
+    }) else {
+        return diagnose_blocked_service(graph, awaited?);
+    };
+    if held.status.wait_reason == WaitReason::ChannelSend
+        && !is_in_service(held.holder())
+        && let Some(cause) = diagnose_blocked_service(graph, held.server)
+    {
+        return Some(cause);
     }
-    Some(held.diagnosis())
+    Some(Cause {
+        roots: vec![held.node],
+        diagnosis: held.diagnosis(),
+    })
+}
+
+fn diagnose_lock_cycle(graph: &WaitGraph<'_>) -> Option<Cause> {
+    let roots = graph.find_lock_cycle()?;
+    let mut notes = Vec::new();
+    let mut is_certain = true;
+    for node in &roots {
+        let group = &graph.groups[*node];
+        is_certain &= graph.lock_edge(*node)?.basis == Basis::Simulator;
+        notes.push(format!("\"{}\" {}", group.name, group.status.as_ref()?));
+    }
+    let diagnosis = deadlock::diagnose_cycle(notes, is_certain);
+    Some(Cause { roots, diagnosis })
 }
 
 /// Adds the RPCs that threads sent while they held a lock to the event history.
@@ -61,15 +93,17 @@ fn describe_link(graph: &WaitGraph<'_>, waiter: Node) -> Option<String> {
         group.name,
         group.status.as_ref()?,
         graph.groups[edge.target].name,
-        holding_verb(edge.is_certain)
+        holding_verb(edge.basis == Basis::Simulator)
     ))
 }
 
 /// Explains servers that each hold a lock while they call another, whose handler needs its lock.
-fn diagnose_rpc_cycle(graph: &WaitGraph<'_>) -> Option<Diagnosis> {
+fn diagnose_rpc_cycle(graph: &WaitGraph<'_>) -> Option<Cause> {
+    let mut roots = Vec::new();
     let mut calls = Vec::new();
     for node in graph.find_rpc_cycle()? {
         if let Some(rpc) = graph.rpc(node) {
+            roots.push(node);
             let caller = &graph.groups[node];
             calls.push((caller.single_server()?, caller, rpc));
         }
@@ -97,26 +131,37 @@ fn diagnose_rpc_cycle(graph: &WaitGraph<'_>) -> Option<Diagnosis> {
             rpc.target
         ));
     }
-    Some(diagnosis)
+    Some(Cause { roots, diagnosis })
 }
 
-/// Explains a thread of the key/value service that is blocked on a send, although no thread waits
-/// for a lock that it holds. Call this only if the Raft server is blocked on a send too.
-fn diagnose_blocked_service(graph: &WaitGraph<'_>, server: usize) -> Option<Diagnosis> {
-    let sender = graph.nodes().find(|node| {
-        let group = &graph.groups[*node];
-        group.single_server() == Some(server)
-            && is_in_service(group)
-            && wait_reason(group) == Some(WaitReason::ChannelSend)
-            && graph.lock_waiters(*node).is_empty()
-    })?;
-    let sender = &graph.groups[sender];
+/// Explains a thread of the key/value service that is blocked on a send, and so does not receive
+/// from the apply channel.
+///
+/// A helper thread may be left in a send without any harm. So Raft must be blocked on a send too,
+/// or else the service must have no other thread that could receive.
+fn diagnose_blocked_service(graph: &WaitGraph<'_>, server: usize) -> Option<Cause> {
+    let is_sending =
+        |node: &Node| wait_reason(&graph.groups[*node]) == Some(WaitReason::ChannelSend);
+    let on_server = graph
+        .nodes()
+        .filter(|node| graph.groups[*node].single_server() == Some(server));
+    let (mut service, raft): (Vec<_>, Vec<_>) =
+        on_server.partition(|node| is_in_service(&graph.groups[*node]));
+    service.retain(|node| !graph.groups[*node].is_handler);
+    if !raft.iter().any(is_sending) && !service.iter().all(is_sending) {
+        return None;
+    }
+    let root = service.into_iter().find(is_sending)?;
+    let sender = &graph.groups[root];
     let summary = format!("blocked send. The service of server {server} waits on a channel.");
     let rule = "the service must keep receiving from the apply channel";
     let diagnosis = Diagnosis::new(summary, rule)
         .note(format!("\"{}\" {}", sender.name, sender.status.as_ref()?))
         .help(BLOCKED_SERVICE_HELP);
-    Some(diagnosis)
+    Some(Cause {
+        roots: vec![root],
+        diagnosis,
+    })
 }
 
 const BLOCKED_SERVICE_HELP: &str = "a handler may have stopped waiting for its result, so give \
@@ -147,10 +192,12 @@ fn find_held_locks<'a>(graph: &'a WaitGraph<'a>) -> Vec<HeldLock<'a>> {
         is_waiting.then_some(HeldLock {
             graph,
             node,
-            server: holder.single_server()?,
+            // A thread of the test holds the lock of the server that it has called.
+            server: (std::iter::once(&node).chain(&waiters))
+                .find_map(|node| graph.groups[*node].single_server())?,
             status,
             waiters: waiters.iter().map(|node| &graph.groups[*node]).collect(),
-            is_certain: first_edge.is_certain,
+            is_certain: first_edge.basis == Basis::Simulator,
         })
     };
     graph.nodes().filter_map(held_by).collect()
@@ -193,10 +240,16 @@ impl HeldLock<'_> {
             self.server,
             holding_verb(self.is_certain)
         );
-        let threads_wait = match self.waiters.iter().map(|group| group.thread_count).sum() {
+        let mut threads_wait = match self.waiters.iter().map(|group| group.thread_count).sum() {
             1_usize => "1 thread waits".to_string(),
             count => format!("{count} threads wait"),
         };
+        let lacks_backtrace = |group: &ThreadGroup| {
+            group.status.is_none() && group.single_server() == Some(self.server)
+        };
+        if self.graph.groups.iter().any(lacks_backtrace) {
+            threads_wait.insert_str(0, "at least ");
+        }
         let locations = format_wait_locations(&self.waiters);
         let diagnosis = Diagnosis::new(summary, NO_BLOCKING_UNDER_LOCK_RULE)
             .note(format!(

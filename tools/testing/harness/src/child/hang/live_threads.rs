@@ -1,11 +1,14 @@
 //! Takes the backtraces of the running servers' threads, the clerks and the test.
 
+use super::snapshot;
 use crate::child::thread_groups::{self, ThreadEntry, ThreadGroup, parse_task_name};
 use crate::child::thread_leaks::HARNESS_THREAD_PREFIX;
 use crate::child::thread_list::{self, POOL_THREAD_PREFIX, ThreadInfo};
-use crate::child::{ipc, thread_owners};
+use crate::child::{ipc, server_threads, thread_owners, thread_tags};
 use labrpc::TaskName;
-use std::time::Duration;
+use std::collections::{BTreeSet, HashSet};
+
+pub(super) const TEST_THREAD_NAME: &str = "the test";
 
 /// The threads at one moment, without the harness's own and the idle ones in labrpc's pool.
 pub(in crate::child) struct LiveThreads {
@@ -13,6 +16,8 @@ pub(in crate::child) struct LiveThreads {
     pub(super) groups: Vec<ThreadGroup>,
     /// The number of threads that crashed servers have left behind. They are not in `groups`.
     pub(super) crashed_count: usize,
+    /// The threads that the simulator knows to keep the test waiting for their locks.
+    pub(super) stuck_holders: BTreeSet<usize>,
 }
 
 impl LiveThreads {
@@ -26,13 +31,14 @@ impl LiveThreads {
         let test_id = find_test_thread(&threads);
         for entry in &mut entries {
             if test_id.is_some() && entry.id == test_id {
-                entry.task = TaskName::Other("the test".to_string());
+                entry.task = TaskName::Other(TEST_THREAD_NAME.to_string());
             }
         }
         entries.retain(|entry| !entry.task.to_string().starts_with(HARNESS_THREAD_PREFIX));
         LiveThreads {
-            groups: thread_groups::group_threads(entries, |_| true),
+            groups: thread_groups::group_all_threads(entries),
             crashed_count,
+            stuck_holders: snapshot::stuck_holders(),
         }
     }
 }
@@ -58,19 +64,17 @@ fn list_simulated(threads: &[ThreadInfo]) -> (Vec<ThreadEntry>, usize) {
 
 /// Returns the entries, and the number of threads of crashed servers.
 fn list_in_real_time(threads: &[ThreadInfo]) -> (Vec<ThreadEntry>, usize) {
-    let tasks = labrpc::running().into_iter();
-    let now = record::elapsed();
-    let (crashed, tasks): (Vec<_>, Vec<_>) =
-        tasks.partition(|task| has_crashed_since(&task.name, now.saturating_sub(task.elapsed)));
+    let crashed_threads: HashSet<_> =
+        HashSet::from_iter(thread_tags::find_pool_threads(server_threads::is_killed));
+    let (crashed, tasks): (Vec<_>, Vec<_>) = labrpc::running()
+        .into_iter()
+        .partition(|task| task.thread.is_some_and(|id| crashed_threads.contains(&id)));
     let mut crashed_count = crashed.len();
     let mut entries = thread_groups::entries_for_tasks(tasks, threads);
     for thread in thread_list::threads_outside_pool(threads) {
         let task = thread_owners::task_name_for_thread(thread);
         let task = task.unwrap_or_else(|| TaskName::from(thread.name.as_str()));
-        if has_crashed_since(
-            &task,
-            thread_owners::start_time_of_thread(thread).unwrap_or(now),
-        ) {
+        if thread_owners::tag_of_thread(thread).is_some_and(server_threads::is_killed) {
             crashed_count += 1;
         } else {
             entries.push(new_entry(thread, task));
@@ -86,15 +90,6 @@ fn new_entry(thread: &ThreadInfo, task: TaskName) -> ThreadEntry {
         is_std_thread: false,
         spawn_site: None,
     }
-}
-
-/// Whether the server of `task` is known to have been down at or after `time`.
-fn has_crashed_since(task: &TaskName, time: Duration) -> bool {
-    record::with_cluster_events(|events| {
-        let mut lives = events.lives.iter();
-        let last = lives.rfind(|event| Some(event.server) == task.server());
-        last.is_some_and(|event| !event.is_up || event.at > time)
-    })
 }
 
 fn find_test_thread(threads: &[ThreadInfo]) -> Option<usize> {

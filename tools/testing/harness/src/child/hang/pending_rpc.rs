@@ -42,7 +42,7 @@ pub(super) fn server_handling(call: &Invocation) -> Option<usize> {
 }
 
 /// Returns a line for each of the oldest RPCs whose handlers are still running.
-pub(in crate::child) fn format_pending_rpcs() -> String {
+pub(super) fn format_pending_rpcs() -> String {
     let pending = pending_rpcs();
     let mut text = String::new();
     for (sender, rpc) in pending.iter().take(MAX_LISTED_RPCS) {

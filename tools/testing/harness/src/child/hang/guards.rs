@@ -1,0 +1,154 @@
+//! Reads the source code to find the lock guards that a thread has in scope.
+//!
+//! Only the simulator knows who holds a lock, and only for `parking_lot`. Otherwise this is the
+//! best evidence. It follows the indentation, and misses a guard that is not in a plain variable.
+
+use crate::child::source_files::{is_lab_test_file, workspace_dir};
+use crate::child::thread_status::ThreadStatus;
+use crate::child::wait_reason::WaitReason;
+
+/// A variable that holds a lock, such as `state` after `let state = self.state.lock();`.
+pub(super) struct Guard {
+    pub(super) file: String,
+    /// The line that took the lock.
+    pub(super) line: usize,
+    /// The lock's expression, such as `self.state`.
+    pub(super) lock: String,
+}
+
+/// Returns the guards in all frames of a thread, innermost first.
+pub(super) fn find_guards(status: &ThreadStatus) -> Vec<Guard> {
+    let mut guards = Vec::new();
+    for frame in status.lines() {
+        if !is_lab_test_file(&frame.file)
+            && let Some(workspace) = workspace_dir()
+            && let Ok(source) = std::fs::read_to_string(workspace.join(&frame.file))
+        {
+            let found = find_guards_at(&source, frame.line as usize, frame.function.is_empty());
+            guards.extend(found.into_iter().map(|(line, lock)| Guard {
+                file: frame.file.clone(),
+                line,
+                lock: lock.to_string(),
+            }));
+        }
+    }
+    // Such a wait releases one lock, which is nearly always the last one that was taken.
+    if status.wait_reason == WaitReason::Condvar && !guards.is_empty() {
+        guards.remove(0);
+    }
+    guards
+}
+
+/// Returns the line and the lock of each guard that is in scope at `line_number`.
+///
+/// The search goes upward through the enclosing blocks, to the start of the function or closure. A
+/// guard does not count if a later line may have moved it, as `drop(state)` does.
+fn find_guards_at(source: &str, line_number: usize, is_in_closure: bool) -> Vec<(usize, &str)> {
+    let indent_of = |line: &str| line.len() - line.trim_start().len();
+    let lines = Vec::from_iter(source.lines().take(line_number));
+    let Some((target, earlier)) = lines.split_last() else {
+        return Vec::new();
+    };
+    let mut guards = Vec::new();
+    // A closure of one line has no guards of its own.
+    if is_in_closure
+        && ["move |", "(|", ", |"]
+            .iter()
+            .any(|start| target.contains(start))
+    {
+        return guards;
+    }
+    let mut min_indent = indent_of(target);
+    for (index, line) in earlier.iter().enumerate().rev() {
+        let code = strip_comment(line).trim();
+        if code.is_empty() || indent_of(line) > min_indent {
+            continue;
+        }
+        let opens_block = indent_of(line) < min_indent;
+        min_indent = indent_of(line);
+        let is_function = code.split(' ').any(|word| word == "fn");
+        if is_function || (opens_block && opens_closure(code)) {
+            break;
+        }
+        if let Some((variable, lock)) = parse_binding(code)
+            && !lines[index + 1..].iter().any(|l| may_move(l, variable))
+        {
+            guards.push((index + 1, lock));
+        }
+    }
+    guards
+}
+
+fn strip_comment(line: &str) -> &str {
+    line.split_once("//").map_or(line, |(code, _)| code)
+}
+
+fn opens_closure(code: &str) -> bool {
+    code.ends_with("| {") || code.contains("| -> ")
+}
+
+/// Returns `state` and `self.state` for `let mut state = self.state.lock().unwrap();`.
+fn parse_binding(code: &str) -> Option<(&str, &str)> {
+    let (pattern, value) = code.strip_suffix(';')?.split_once(" = ")?;
+    let variable = pattern.split(':').next()?.rsplit(' ').next()?;
+    let value = value.trim_start_matches("&mut ").trim_start_matches('&');
+    let (lock, rest) = [".lock()", ".write()", ".read()"]
+        .iter()
+        .find_map(|call| value.split_once(call))?;
+    let is_guard = matches!(rest, "" | ".unwrap()")
+        || (rest.starts_with(".expect(") && rest.matches(')').count() == 1 && rest.ends_with(')'));
+    let is_path = lock.chars().all(|c| is_in_name(c) || ".[]".contains(c));
+    let is_variable = variable != "_" && variable.chars().all(is_in_name);
+    (is_guard && is_path && is_variable).then_some((variable, lock))
+}
+
+/// Whether `line` has `variable` by itself, and not as in `state.term` or `&mut state`.
+fn may_move(line: &str, variable: &str) -> bool {
+    let code = strip_comment(line);
+    code.match_indices(variable).any(|(start, _)| {
+        let before = &code[..start];
+        let after = code[start + variable.len()..].trim_start();
+        let is_borrowed = before.ends_with("&mut ") || before.ends_with(['&', '*']);
+        let is_part = before.ends_with(|c| is_in_name(c) || c == '.');
+        !is_borrowed && !is_part && after.starts_with([')', ',', ';'])
+    })
+}
+
+fn is_in_name(c: char) -> bool {
+    c.is_alphanumeric() || c == '_'
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_guard_that_is_still_in_scope_counts() {
+        // The thread is at the last line. A broken bar stands for a line break.
+        let cases = [
+            ("let mut s = self.a.lock();¦s.x = 1;¦wait();", "self.a"),
+            ("let s = a.lock().unwrap();¦if x {¦    wait(&mut s);", "a"),
+            ("let s = a.read();¦let t = b.lock();¦wait();", "b a"),
+            ("let s = a.lock();¦drop(s);¦s = b.lock();¦wait();", "b"),
+            ("let s = a.lock(); // drop(s)¦f(x.s);¦wait();", "a"),
+            ("let s = a.lock();¦wait().map(|x| x.y)", "a"),
+            ("let s = a.lock();", ""),
+            ("let s = a.lock();¦drop(s);¦wait();", ""),
+            ("let s = a.lock();¦self.finish(s, 1);¦wait();", ""),
+            ("let _ = a.lock();¦wait();", ""),
+            ("let s = a.lock().term;¦wait();", ""),
+            ("let s = *a.lock();¦wait();", ""),
+            ("{¦    let s = a.lock();¦}¦wait();", ""),
+            ("if x {¦    let s = a.lock();¦} else {¦    wait();", ""),
+            ("let s = a.lock();¦go(name, move || {¦    wait();", ""),
+            ("let s = a.lock();¦go(name, move || wait());", ""),
+            ("let s = a.lock();¦fn inner() {¦    wait();", ""),
+        ];
+        for (source, expected) in cases {
+            let source = source.replace('¦', "\n");
+            let guards = find_guards_at(&source, source.lines().count(), source.contains("move"));
+            let locks = Vec::from_iter(guards.into_iter().map(|(_, lock)| lock));
+            assert_eq!(locks.join(" "), expected, "{source}");
+        }
+    }
+}

@@ -1,0 +1,65 @@
+//! The evidence in the warning about a stuck call.
+
+use super::live_threads::LiveThreads;
+use super::operation_trace::format_trace;
+use super::pending_rpc::format_pending_rpcs;
+use super::storm::{STORM_PERIOD, Storm};
+use super::thread_dump::ThreadDump;
+use super::{MIN_STUCK_TIME, list_threads, oldest_clerk_call};
+use crate::child::{ipc, thread_list};
+use std::collections::BTreeSet;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+/// The threads that the warning has listed.
+static SHOWN: OnceLock<Hang> = OnceLock::new();
+
+/// What tells one hang from another.
+#[derive(PartialEq, Eq)]
+struct Hang {
+    /// When the oldest pending calls of a clerk and of the test began.
+    call_times: [Option<Duration>; 2],
+    places: BTreeSet<String>,
+}
+
+impl Hang {
+    fn new(dump: &ThreadDump) -> Hang {
+        Hang {
+            call_times: [
+                oldest_clerk_call().map(|call| call.at),
+                record::oldest_solution_call().map(|(_, began_at)| began_at),
+            ],
+            places: dump.places.clone(),
+        }
+    }
+}
+
+/// Passes the list of threads to `print`, which returns whether it has printed the list. If no
+/// backtrace may be taken yet, the list has only the running handlers.
+pub(in crate::child) fn print_threads(print: impl FnOnce(&str) -> bool) {
+    if !thread_list::may_take_backtraces() {
+        print(&format_pending_rpcs());
+        return;
+    }
+    let dump = list_threads(&LiveThreads::capture());
+    if print(&dump.shown) && !dump.shown.is_empty() {
+        SHOWN.get_or_init(|| Hang::new(&dump));
+    }
+}
+
+/// Whether the user has already seen this list in the warning, apart from its counts.
+pub(super) fn has_shown(dump: &ThreadDump) -> bool {
+    ipc::request().is_some_and(|request| request.inherits_stderr)
+        && SHOWN.get().is_some_and(|shown| *shown == Hang::new(dump))
+}
+
+/// Returns the lines about any storm, and the trace of the oldest pending operation of a clerk.
+pub(in crate::child) fn format_requests() -> String {
+    let oldest = record::with_operations(|operations| operations.oldest_pending());
+    let trace = oldest_clerk_call().and(oldest).and_then(format_trace);
+    let since = record::elapsed().saturating_sub(MIN_STUCK_TIME);
+    let storm = Storm::find(since, STORM_PERIOD);
+    let storm = storm.filter(|storm| storm.is_of_server() || trace.is_none());
+    let parts = storm.map(|storm| storm.format()).into_iter().chain(trace);
+    parts.map(|part| part + "\n").collect()
+}
