@@ -143,6 +143,9 @@ static RUBRIC: [(LabPart, &[GradedTest]); 6] = [
         extra("test_follower_failure_extra", "follower failure", 5.0).simulated(),
         extra("test_leader_failure_extra", "leader failure", 5.0).simulated(),
         extra("test_candidate_follows_leader_extra", "candidate follows leader", 5.0).simulated(),
+        extra("test_leader_learns_term_extra", "leader learns term", 5.0).simulated(),
+        extra("test_candidate_learns_term_extra", "candidate learns term", 5.0).simulated(),
+        extra("test_votes_for_older_terms_extra", "votes for older terms", 5.0).simulated(),
     ]),
     (LabPart::Lab2D, &[
         scored("test_snapshot_basic_2d", "snapshots basic", 5.0, 2.0),
