@@ -4,13 +4,14 @@
 use map::{assert_no_problems, read_file, tracked_files};
 use std::collections::BTreeSet;
 
-const PAGES_WITH_COMMANDS: [&str; 7] = [
+const PAGES_WITH_COMMANDS: [&str; 8] = [
     "README.md",
     "course/README.md",
     "course/docs/autograders.md",
     "course/docs/class.md",
     "course/docs/grading-policies.md",
     "course/docs/hidden-tests.md",
+    "course/docs/next-lab.md",
     "course/docs/security.md",
 ];
 
