@@ -22,9 +22,12 @@ fn test_two_groups() {
     let mut groups = ["east", "west"].map(|name| Group::start(&net, name));
 
     for group in &mut groups {
+        // A failure lists the operations that have not ended.
+        let _put = harness::begin_operation(group.name, "a put".to_string());
         group.clerk.put("name", group.name);
     }
     for group in &mut groups {
+        let _get = harness::begin_operation(group.name, "a get".to_string());
         assert_eq!(group.clerk.get("name"), group.name);
     }
 
