@@ -147,15 +147,16 @@ fn select_events(history: &EventHistory) -> Vec<&Event> {
         return Vec::new();
     }
     let mut events = Vec::from_iter(history.listed_events());
-    let max_events =
-        events.iter().filter(|event| event.is_required()).count() + MAX_EVENTS_IN_SHORT_LIST;
+    let required_count = events.iter().filter(|event| event.is_required()).count();
+    let has_evidence = history.evidence().next().is_some();
     let is_too_long = |events: &[&Event], max_lines| {
-        let has_many_events = events.len() > max_events;
+        let other_count = events.len() - required_count;
+        let has_many_events = other_count > MAX_EVENTS_IN_SHORT_LIST;
         let has_many_lines = format_events(history, events).matches('\n').count() > max_lines;
         if history.is_list_short {
             has_many_events || has_many_lines
         } else {
-            has_many_events && has_many_lines
+            has_many_lines && (has_many_events || (has_evidence && other_count > 1))
         }
     };
     while let Some(max_lines) = history.max_event_lines
