@@ -56,6 +56,13 @@ async function testFailingOperationsRpcs() {
   );
   const isWide = (row) => row.lastElementChild.offsetWidth > row.offsetWidth / 2;
   check("each outcome has most of the trace's width", rows.every(isWide));
+  // The row of an event that is no request has only a time and a description.
+  const eventRow = rows[1].parentElement.insertRow();
+  eventRow.insertCell().textContent = "1.0000";
+  eventRow.insertCell().textContent = "a long description ".repeat(20);
+  const pane = document.getElementById("event-list");
+  check("a long row wraps within the pane", pane.scrollWidth <= pane.clientWidth);
+  eventRow.remove();
   check("the trace has its notes", trace.includes("when it replied, server 0 had"));
 }
 

@@ -8,6 +8,7 @@ mod capture;
 pub(crate) mod checkers;
 pub(crate) mod client_requests;
 pub(crate) mod command_log;
+mod fast_hash;
 mod focus;
 pub(crate) mod handling;
 pub(crate) mod service_analysis;

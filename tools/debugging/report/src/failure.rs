@@ -226,6 +226,21 @@ impl Failure {
         self.details = kept.join("\n");
     }
 
+    /// Removes the last detail that is not the test's help, but never the first. Returns whether
+    /// there was one.
+    pub fn remove_last_detail(&mut self) -> bool {
+        let mut lines = Vec::from_iter(self.details.lines());
+        let last = lines
+            .iter()
+            .rposition(|line| !line.starts_with(HELP_PREFIX));
+        let Some(position @ 1..) = last else {
+            return false;
+        };
+        lines.remove(position);
+        self.details = lines.join("\n");
+        true
+    }
+
     /// Adds what the checkers found. A failure that already has a diagnosis keeps it.
     pub fn add_findings(&mut self, history: &EventHistory) {
         self.mistake = history.mistake.clone();

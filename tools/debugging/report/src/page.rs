@@ -7,10 +7,12 @@
 mod connectivity;
 mod entry_operations;
 mod lanes;
+mod recent_part;
 mod rpc_table;
 mod script;
 
 use crate::analysis::inference::Analysis;
+use crate::analysis::text::format_time;
 use crate::event_history::event::{Anchor, Event};
 use crate::event_history::trace_table::TraceTable;
 use crate::explain::client_requests;
@@ -37,6 +39,25 @@ pub(crate) fn render_html(
     failure: Option<&Failure>,
     log: &LogBuffer,
 ) -> String {
+    let focus_time = focus_time(analysis).unwrap_or(analysis.end);
+    let start = recent_part::find_start(analysis, input.story, focus_time);
+    match start.filter(|_| input.has_failed && !input.is_for_play()) {
+        Some(start) => {
+            let recent = analysis.since(start);
+            render_from(Some(start), &Analysis::new(&recent), input, failure, log)
+        }
+        None => render_from(None, analysis, input, failure, log),
+    }
+}
+
+/// Like [`render_html`], for an analysis that may cover only the time from `start` on.
+fn render_from(
+    start: Option<Duration>,
+    analysis: &Analysis<'_>,
+    input: &ReportInput<'_>,
+    failure: Option<&Failure>,
+    log: &LogBuffer,
+) -> String {
     let saved_run = input.run.map(with_saved_steps);
     let input = &ReportInput {
         run: saved_run.as_ref(),
@@ -44,14 +65,26 @@ pub(crate) fn render_html(
     };
     let focus_time = focus_time(analysis).unwrap_or(analysis.end);
     let line_range = log_lines_around(log, focus_time);
-    let remarks = collect_remarks(analysis, input, log, line_range.len());
+    let mut remarks = collect_remarks(analysis, input, log, line_range.len());
+    if let Some(start) = start {
+        remarks.push(format!(
+            "This run is long, so operations, logs and the contents of RPCs are shown only from \
+             {}. The log file has the earlier operations.",
+            format_time(start)
+        ));
+    }
     let lines = log.lines.range(line_range).map(|(line, _)| line);
     let lines = lines.filter(|line| input.has_failed || line.at <= analysis.end);
     let rpc_table = record::with_rpcs(|rpcs, _| {
         if analysis.out_of_scope.is_some() {
-            return RpcTable::new(&record::RecordedRpcs::default(), analysis, focus_time);
+            return RpcTable::new(
+                &record::RecordedRpcs::default(),
+                analysis,
+                focus_time,
+                Duration::ZERO,
+            );
         }
-        let mut table = RpcTable::new(rpcs, analysis, focus_time);
+        let mut table = RpcTable::new(rpcs, analysis, focus_time, start.unwrap_or_default());
         if input.is_for_play() {
             table.add_request_names(rpcs);
         }

@@ -101,13 +101,26 @@ pub fn format_event_history(
         Some(trace) => format!("\n{trace}"),
         None => String::new(),
     };
-    text += &format_events(history, &select_events(history));
+    let advice = format_advice(analysis, history, debug_command);
+    let used_lines = text.matches('\n').count() + advice.matches('\n').count();
+    let events = select_events(history, used_lines);
+    text += &format_events(history, &events);
     if std::env::var_os(VERIFY_ENV_VAR).is_some() {
-        text += &match verify_printed_events(analysis, history) {
+        text += &match verify_events(analysis, history, &events) {
             Ok(count) => format!("\nverified events: {count}"),
             Err(problem) => format!("\nunfaithful events: {problem}"),
         };
     }
+    text + &advice
+}
+
+/// Formats the lines after the events, which are about unreadable RPCs and the debugger.
+fn format_advice(
+    analysis: &Analysis<'_>,
+    history: &EventHistory,
+    debug_command: Option<&str>,
+) -> String {
+    let mut text = String::new();
     if history.needs_naming_hints {
         text += "\nSome RPCs could not be read, so fewer bugs can be diagnosed. See \
                  docs/reference/diagnoses.md.";
@@ -130,42 +143,75 @@ pub fn format_event_history(
     text
 }
 
-/// Compares what [`format_event_history`] prints with the recording. Returns the number of recorded
-/// events that it has to account for.
+/// Compares what [`format_event_history`] prints with the recording.
+#[cfg(test)]
 pub(crate) fn verify_printed_events(
     analysis: &Analysis<'_>,
     history: &EventHistory,
 ) -> Result<usize, String> {
-    let events = select_events(history);
-    let omitted_count = history.count_omitted(&events).lower_bound();
-    verify(analysis, history, &events, omitted_count)
+    verify_events(analysis, history, &select_events(history, 0))
 }
 
-/// Returns the events for the terminal. The oldest are left out first, but never the evidence.
-fn select_events(history: &EventHistory) -> Vec<&Event> {
+/// Compares the trace and the printed `events` with the recording. Returns the number of recorded
+/// events that they have to account for.
+fn verify_events(
+    analysis: &Analysis<'_>,
+    history: &EventHistory,
+    events: &[&Event],
+) -> Result<usize, String> {
+    let omitted_count = history.count_omitted(events).lower_bound();
+    verify(analysis, history, events, omitted_count)
+}
+
+/// Returns the events for the terminal, which always include the evidence. A list that is not short
+/// shares its lines with the trace and the advice, which take `used_lines`.
+fn select_events(history: &EventHistory, used_lines: usize) -> Vec<&Event> {
     if history.are_events_hidden {
         return Vec::new();
     }
     let mut events = Vec::from_iter(history.listed_events());
+    let Some(max_lines) = history.max_event_lines else {
+        return events;
+    };
     let required_count = events.iter().filter(|event| event.is_required()).count();
-    let has_evidence = history.evidence().next().is_some();
-    let is_too_long = |events: &[&Event], max_lines| {
-        let other_count = events.len() - required_count;
-        let has_many_events = other_count > MAX_EVENTS_IN_SHORT_LIST;
-        let has_many_lines = format_events(history, events).matches('\n').count() > max_lines;
+    let min_other_count = match history.evidence().next() {
+        Some(_) => 1,
+        None => MAX_EVENTS_IN_SHORT_LIST,
+    };
+    let is_too_long = |events: &[&Event]| {
+        let line_count = format_events(history, events).matches('\n').count();
         if history.is_list_short {
-            has_many_events || has_many_lines
+            line_count > max_lines || events.len() > required_count + MAX_EVENTS_IN_SHORT_LIST
         } else {
-            has_many_lines && (has_many_events || (has_evidence && other_count > 1))
+            used_lines + line_count > max_lines && events.len() > required_count + min_other_count
         }
     };
-    while let Some(max_lines) = history.max_event_lines
-        && is_too_long(&events, max_lines)
-        && let Some(oldest) = events.iter().position(|event| !event.is_required())
+    while is_too_long(&events)
+        && let Some(position) = find_least_useful(history, &events)
     {
-        events.remove(oldest);
+        events.remove(position);
     }
     events
+}
+
+/// Returns the position of the event to leave out next. In a short list, that is the oldest.
+/// Otherwise, it is the oldest that differs from a later one only in its numbers, if there is one.
+/// Faults go last, because each takes one line and explains the events after it.
+fn find_least_useful(history: &EventHistory, events: &[&Event]) -> Option<usize> {
+    let mut optional = (0..events.len()).filter(|position| !events[*position].is_required());
+    if history.is_list_short {
+        return optional.next();
+    }
+    let words = |event: &Event| event.description.replace(char::is_numeric, "");
+    optional.min_by_key(|position| {
+        let event = events[*position];
+        let is_fault = matches!(
+            event.anchor,
+            Anchor::Cluster | Anchor::Network | Anchor::Start(_) | Anchor::Crash(_)
+        );
+        let mut later = events[position + 1..].iter();
+        (is_fault, later.all(|other| words(other) != words(event)))
+    })
 }
 
 fn format_events(history: &EventHistory, events: &[&Event]) -> String {
@@ -217,6 +263,44 @@ fn format_heading(history: &EventHistory, events: &[&Event]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::analysis::test_fixtures::recording_from_script;
+
+    #[test]
+    fn repeats_are_left_out_first_and_then_the_oldest_but_never_evidence() {
+        let mut recording = recording_from_script("10 apply 1 1 a");
+        recording.focus = Some(record::Focus::Mark(0));
+        let template = crate::event_history(&Analysis::new(&recording), false).events[0].clone();
+        let event = |anchor, text: &str| {
+            let mut event = template.clone();
+            event.anchor = anchor;
+            event.description = text.to_string();
+            event.is_evidence = text == "evidence";
+            event
+        };
+        let events = vec![
+            event(Anchor::Role(0), "evidence"),
+            event(Anchor::Cluster, "fault"),
+            event(Anchor::Role(0), "old"),
+            event(Anchor::Role(0), "reply 1"),
+            event(Anchor::Role(0), "reply 22"),
+        ];
+        let mut history = EventHistory {
+            events,
+            ..EventHistory::default()
+        };
+        // The heading takes one line.
+        for (room, expected) in [
+            (6, "evidence, fault, old, reply 1, reply 22"),
+            (5, "evidence, fault, old, reply 22"),
+            (4, "evidence, fault, reply 22"),
+            (0, "evidence, fault"),
+        ] {
+            history.trim_events(room + 1);
+            let events = select_events(&history, 1);
+            let texts = Vec::from_iter(events.iter().map(|event| event.description.as_str()));
+            assert_eq!(texts.join(", "), expected);
+        }
+    }
 
     #[test]
     fn make_cost_is_suggested_only_while_operations_complete() {

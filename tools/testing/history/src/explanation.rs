@@ -8,8 +8,9 @@ use std::time::{Duration, Instant};
 /// How long the checker may search for the point at which a history stops being linearizable.
 const EXPLANATION_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Returns a few lines for each key whose operations are not linearizable, and adds the
-/// counterexamples to the test's recording. Does nothing if the test is not being recorded.
+/// Returns a few lines about the earliest violation, which also count the other keys that have one.
+/// Adds each key's counterexample to the test's recording. Does nothing if the test is not being
+/// recorded.
 pub(crate) fn explain_violations(
     operations: &[KvOperation],
     recording_ids: &[u64],
@@ -26,7 +27,6 @@ pub(crate) fn explain_violations(
     parts.sort_by_key(|part| part.prefixes[0].refused.first().map(|i| operations[*i].ret));
 
     let to_recording_ids = |indexes: &[usize]| indexes.iter().map(|i| recording_ids[*i]).collect();
-    let mut text = String::new();
     let mut counterexamples = Vec::new();
     for part in &parts {
         let prefix = &part.prefixes[0];
@@ -36,7 +36,6 @@ pub(crate) fn explain_violations(
             focus_on_anomaly(anomaly.as_ref());
         }
         let note = describe_violation(operations, part, prefix, anomaly, clock_offset);
-        text += &format!("\n  {}", note.replace('\n', "\n    "));
         counterexamples.push(Counterexample {
             order: to_recording_ids(&prefix.order),
             refused: to_recording_ids(&prefix.refused),
@@ -44,8 +43,22 @@ pub(crate) fn explain_violations(
             note,
         });
     }
+    let text = summarize(&counterexamples);
     harness::record::set_counterexamples(counterexamples);
     text
+}
+
+/// Indents the note of the first counterexample. The count is in its first line, because a terminal
+/// may show no more than that.
+fn summarize(counterexamples: &[Counterexample]) -> String {
+    let Some(first) = counterexamples.first() else {
+        return String::new();
+    };
+    let note = first.note.replace('\n', "\n    ");
+    match counterexamples.len() {
+        1 => format!("\n  {note}"),
+        count => format!("\n  first of {count} wrong keys: {note}"),
+    }
 }
 
 /// Finds what is wrong with the result of the get that cannot follow `prefix`.

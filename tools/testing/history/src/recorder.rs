@@ -10,6 +10,13 @@ use std::time::{Duration, Instant};
 /// infinite, which is safe because their histories are short and take milliseconds to check.
 const SIMULATED_LINEARIZABILITY_TIMEOUT: Duration = Duration::from_secs(100_000);
 
+/// [`History::has_violation`] checks again once the history has grown by one part in this many. All
+/// of its checks together then cost about this many times as much as the last one.
+const RECHECK_GROWTH_DIVISOR: usize = 8;
+
+/// The real time that one such check may take. It usually needs less than a millisecond.
+const RECHECK_TIMEOUT: Duration = Duration::from_millis(200);
+
 /// The operations of all clients, each with its result and the times of its call and return.
 pub struct History {
     started: Instant,
@@ -23,6 +30,25 @@ struct OperationLog {
     /// For each operation in `completed`, its ID in the test's recording.
     recording_ids: Vec<u64>,
     pending_writes: Vec<PendingWrite>,
+    /// The length of `completed` at which [`History::has_violation`] checks again.
+    next_check_length: usize,
+}
+
+impl OperationLog {
+    /// Calls `f` with the completed operations followed by the pending writes, and with their IDs
+    /// in the recording. The ID of a pending write is not known yet, so it is given as
+    /// `u64::MAX`.
+    fn with_all_operations<T>(&mut self, f: impl FnOnce(&[KvOperation], &[u64]) -> T) -> T {
+        let completed_count = self.completed.len();
+        let pending = self.pending_writes.iter();
+        self.completed
+            .extend(pending.map(|write| write.operation.clone()));
+        self.recording_ids.resize(self.completed.len(), u64::MAX);
+        let result = f(&self.completed, &self.recording_ids);
+        self.completed.truncate(completed_count);
+        self.recording_ids.truncate(completed_count);
+        result
+    }
 }
 
 /// A write that has not returned yet. The checker needs it because it may already have taken
@@ -110,10 +136,33 @@ impl History {
     ///
     /// The result is [`CheckResult::Unknown`] if the checker needs longer than `timeout`.
     pub fn check(&self, timeout: Duration) -> (CheckResult, usize) {
-        self.with_all_operations(|operations, _| {
+        self.log.lock().with_all_operations(|operations, _| {
             let result = check_operations_timeout(&KvModel, operations, timeout);
             (result, operations.len())
         })
+    }
+
+    /// Returns true if the history is already known not to be linearizable, which no later
+    /// operation can change. All writes must be recorded with [`History::record_pending`].
+    ///
+    /// This is cheap enough to call after each operation, because most calls check nothing. So a
+    /// violation may show only some operations later, and a test must still end with
+    /// [`History::check`]. The search takes no virtual time.
+    pub fn has_violation(&self) -> bool {
+        let mut log = self.log.lock();
+        let length = log.completed.len();
+        if length < log.next_check_length {
+            return false;
+        }
+        let result = log.with_all_operations(|operations, _| {
+            harness::unsimulated(|| check_operations_timeout(&KvModel, operations, RECHECK_TIMEOUT))
+        });
+        log.next_check_length = match result {
+            // The history only gets harder, and the clients wait while it is checked.
+            CheckResult::Unknown => usize::MAX,
+            CheckResult::Ok | CheckResult::Illegal => length + length / RECHECK_GROWTH_DIVISOR + 1,
+        };
+        result == CheckResult::Illegal
     }
 
     /// Fails a simulated test if the history is not linearizable.
@@ -134,8 +183,8 @@ impl History {
         }
     }
 
-    /// Explains why the history is not linearizable, with a few lines for each affected key. Also
-    /// records the counterexamples for the failure report.
+    /// Explains why the history is not linearizable, with a few lines about its first violation.
+    /// Also records each key's counterexample for the failure report.
     ///
     /// Returns an empty string if the test is not being recorded or its failures are brief, because
     /// finding an explanation takes longer than the check itself.
@@ -143,26 +192,10 @@ impl History {
         if harness::has_brief_failures() {
             return String::new();
         }
-        self.with_all_operations(|operations, recording_ids| {
-            explain_violations(operations, recording_ids, self.started)
-        })
-    }
-
-    /// Calls `f` with the completed operations followed by the pending writes, and with their IDs
-    /// in the recording. The ID of a pending write is not known yet, so it is given as
-    /// `u64::MAX`.
-    fn with_all_operations<T>(&self, f: impl FnOnce(&[KvOperation], &[u64]) -> T) -> T {
-        let OperationLog {
-            completed: operations,
-            recording_ids,
-            pending_writes,
-        } = &mut *self.log.lock();
-        let completed_count = operations.len();
-        operations.extend(pending_writes.iter().map(|write| write.operation.clone()));
-        recording_ids.resize(operations.len(), u64::MAX);
-        let result = f(operations, recording_ids);
-        operations.truncate(completed_count);
-        recording_ids.truncate(completed_count);
-        result
+        self.log
+            .lock()
+            .with_all_operations(|operations, recording_ids| {
+                explain_violations(operations, recording_ids, self.started)
+            })
     }
 }

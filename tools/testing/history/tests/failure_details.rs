@@ -36,7 +36,11 @@ fn report_searches_for_the_write_of_the_earliest_violation() {
         }
     }
     let explanation = history.explain();
-    assert!(explanation.contains("\"2.\" more often"), "{explanation}");
+    assert!(
+        explanation.starts_with("\n  first of 2 wrong keys: a get(\"first\")"),
+        "{explanation}"
+    );
+    assert!(!explanation.contains("second"), "{explanation}");
 
     let info = record::test_info();
     assert_eq!(info.sought, "1.");

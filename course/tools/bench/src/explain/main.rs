@@ -1,4 +1,4 @@
-//! Measures how long it takes to explain a runaway run, at its usual size and at ten times that.
+//! Measures how long it takes to explain a failed run, at its usual size and at ten times that.
 //!
 //!     cargo run -p bench --bin explain [RUN [SCALE]]
 //!

@@ -1,11 +1,13 @@
-//! The runaway runs. At scale 1, each lasts for a test's time limit of 120 s.
+//! The runs to explain. At scale 1, each runaway run lasts for a test's time limit of 120 s.
 
 use crate::scripted_cluster::{FOLLOWERS, LEADER, PutArgs, SERVER_COUNT, ScriptedCluster};
+use history::History;
+use linearizability::{KvInput, KvOp};
 use std::time::Duration;
 
 const TIME_LIMIT: Duration = Duration::from_secs(120);
 
-/// A kind of runaway run.
+/// A kind of failed run.
 #[derive(Clone, Copy)]
 pub struct Run {
     pub name: &'static str,
@@ -45,6 +47,14 @@ pub const RUNS: &[Run] = &[
     Run {
         name: "long-history",
         record: hang_after_many_puts,
+    },
+    Run {
+        name: "late-wrong-get",
+        record: lose_write_after_many_puts,
+    },
+    Run {
+        name: "early-wrong-get",
+        record: lose_write_in_checked_history,
     },
 ];
 
@@ -146,15 +156,49 @@ fn leave_handlers_waiting(cluster: &mut ScriptedCluster, scale: u32) {
 
 /// A fast solution completes as many operations as in a whole real-time test, and then hangs.
 fn hang_after_many_puts(cluster: &mut ScriptedCluster, scale: u32) {
-    let count = 40_000 * scale;
+    for number in 0..40_000 * scale {
+        cluster.put(&nth_value(number));
+    }
+    let put = cluster.begin_put("last");
+    let request = cluster.send_put(&put, LEADER);
+    cluster.call_start(&put, LEADER, request);
+    cluster.commit(&put);
+    cluster.sleep_until(TIME_LIMIT);
+}
+
+/// An ordinary failure of a fast solution in real time. A get misses the last of many puts.
+fn lose_write_after_many_puts(cluster: &mut ScriptedCluster, scale: u32) {
+    let count = 50_000 * scale;
     for number in 0..=count {
-        let put = cluster.begin_put(&format!("x 0 {number} y"));
-        let request = cluster.send_put(&put, LEADER);
-        cluster.call_start(&put, LEADER, request);
-        cluster.commit(&put);
-        if number < count {
-            cluster.complete_put(request);
+        cluster.put(&nth_value(number));
+    }
+    record::set_failure_focus(record::Focus::Operation(cluster.get(&nth_value(count - 1))));
+}
+
+/// A test of linearizability, in which gets soon go wrong. Its length should not matter.
+fn lose_write_in_checked_history(cluster: &mut ScriptedCluster, scale: u32) {
+    const FIRST_LOST_PUT: u32 = 50;
+    let history = History::new();
+    let input = |op, value| KvInput {
+        op,
+        key: "k".to_string(),
+        value,
+    };
+    for number in 0..1500 * scale {
+        history.record_pending(0, input(KvOp::Put, nth_value(number)), |put| {
+            (String::new(), cluster.put(&put.value))
+        });
+        let result = nth_value(number.min(FIRST_LOST_PUT - 1));
+        history.record_pending(0, input(KvOp::Get, String::new()), |_| {
+            (result.clone(), cluster.get(&result))
+        });
+        if history.has_violation() {
+            break;
         }
     }
-    cluster.sleep_until(TIME_LIMIT);
+    eprintln!("{}", history.explain());
+}
+
+fn nth_value(number: u32) -> String {
+    format!("x 0 {number} y")
 }

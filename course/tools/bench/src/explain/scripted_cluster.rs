@@ -17,6 +17,7 @@ const TIME_PER_EVENT: Duration = Duration::from_nanos(10);
 const REQUEST_VOTE: &str = "Raft.RequestVote";
 const APPEND_ENTRIES: &str = "Raft.AppendEntries";
 const PUT: &str = "KVServer.Put";
+const GET: &str = "KVServer.Get";
 
 #[derive(Serialize, Deserialize)]
 struct RequestVoteArgs {
@@ -68,6 +69,12 @@ struct PutReply {
     wrong_leader: bool,
 }
 
+#[derive(Serialize, Deserialize)]
+struct GetReply {
+    wrong_leader: bool,
+    value: String,
+}
+
 /// Writes to the process's recording, with a clock of its own.
 pub struct ScriptedCluster {
     now: Duration,
@@ -87,6 +94,7 @@ impl ScriptedCluster {
         register_method::<RequestVoteArgs, RequestVoteReply>(REQUEST_VOTE);
         register_method::<AppendEntriesArgs, AppendEntriesReply>(APPEND_ENTRIES);
         register_method::<PutArgs, PutReply>(PUT);
+        register_method::<PutArgs, GetReply>(GET);
         for server in 0..SERVER_COUNT {
             record::server_started(server);
             record::with_rpcs(|rpcs, _| {
@@ -111,9 +119,11 @@ impl ScriptedCluster {
         self.now
     }
 
-    /// Returns the oldest pending operation.
+    /// Returns the oldest pending operation, or else the last one.
     pub fn focus(&self) -> Option<Focus> {
-        Some(Focus::Operation(self.pending.first()?.id()))
+        let oldest = self.pending.first();
+        let oldest = oldest.map(|operation| Focus::Operation(operation.id()));
+        oldest.or_else(|| record::failure_focus(None))
     }
 
     pub fn sleep_until(&mut self, time: Duration) {
@@ -148,6 +158,39 @@ impl ScriptedCluster {
             },
         );
         self.pending.pop();
+    }
+
+    /// Runs a whole put through the leader, and returns the operation's ID.
+    pub fn put(&mut self, value: &str) -> u64 {
+        let put = self.begin_put(value);
+        let id = self.pending[put.client_id].id();
+        let request = self.send_put(&put, LEADER);
+        self.call_start(&put, LEADER, request);
+        self.commit(&put);
+        self.complete_put(request);
+        id
+    }
+
+    /// Runs a whole get, which returns `result`. Returns the operation's ID.
+    pub fn get(&mut self, result: &str) -> u64 {
+        let args = PutArgs {
+            client_id: self.pending.len(),
+            seq: self.commit_index + 1,
+            key: "k".to_string(),
+            value: String::new(),
+        };
+        let operation = record::begin_operation(client_name(&args), OpKind::Get(args.key.clone()));
+        let id = operation.id();
+        let request = self.send(&client_name(&args), LEADER, GET, &args);
+        self.call_start(&args, LEADER, request);
+        self.commit(&args);
+        let reply = GetReply {
+            wrong_leader: false,
+            value: result.to_string(),
+        };
+        self.reply(request, &reply);
+        operation.returned(result);
+        id
     }
 
     pub fn reject_put(&mut self, rpc_id: u64) {

@@ -17,6 +17,8 @@ pub struct Recording {
     pub(crate) incarnations: Incarnations,
     /// The RPCs between servers, in the order in which they were sent.
     pub(crate) rpcs: Vec<RaftRpc>,
+    /// Whether the run was too long for `rpcs` to go back to its start, with all contents.
+    pub(crate) lacks_early_rpcs: bool,
     pub(crate) coverage: Coverage,
     /// Whether the recognized RPCs mean what they seem to, whatever the others are for. The safety
     /// checkers may then fail a run. Those that argue from the absence of a message also ask
@@ -106,6 +108,7 @@ impl Recording {
             });
         }
         Recording {
+            lacks_early_rpcs: !has_all_rpcs,
             coverage: Coverage::new(&servers, &rpcs, has_all_rpcs),
             servers,
             incarnations,
@@ -146,6 +149,51 @@ impl Recording {
             }
         }
         recording
+    }
+
+    /// Returns the recording without the RPCs between servers that were sent before `start`, and
+    /// without the operations that had returned by then.
+    pub(crate) fn since(&self, start: Duration) -> Recording {
+        let mut operations = Vec::new();
+        let mut new_positions = Vec::new();
+        for operation in &self.operations {
+            let is_kept = !operation.ends_before(start);
+            new_positions.push(is_kept.then_some(operations.len()));
+            if is_kept {
+                operations.push(operation.clone());
+            }
+        }
+        let requests = self.requests.iter().filter_map(|request| {
+            Some(ClientRequest {
+                operation: new_positions[request.operation]?,
+                ..request.clone()
+            })
+        });
+        let mut omitted_request_counts = self.omitted_request_counts.clone();
+        let mut positions = new_positions.iter();
+        omitted_request_counts.retain(|_| positions.next().is_some_and(Option::is_some));
+        let mut coverage = self.coverage.clone();
+        for source in Source::SERVER_RPCS.into_iter().chain([Source::Requests]) {
+            coverage.add_gap(source, start);
+        }
+        Recording {
+            servers: self.servers.clone(),
+            incarnations: self.incarnations.clone(),
+            rpcs: self.rpcs[self.rpcs.partition_point(|rpc| rpc.sent < start)..].to_vec(),
+            lacks_early_rpcs: true,
+            coverage,
+            can_prove_violations: false,
+            gaps: self.gaps.clone(),
+            assumptions: self.assumptions.clone(),
+            vote_reader: self.vote_reader.clone(),
+            vote_layout: self.vote_layout.clone(),
+            operations,
+            requests: requests.collect(),
+            omitted_request_counts,
+            steps: self.steps.clone(),
+            test: self.test.clone(),
+            ..*self
+        }
     }
 
     /// Returns the RPC with this number, unless it is not between servers or was too old to decode.

@@ -69,7 +69,7 @@ impl TraceTable {
         }
         // Otherwise, the evidence is among the events that follow the table.
         let diagnosis = diagnosis.filter(|_| replaces_events);
-        let citations = Vec::from_iter(diagnosis.into_iter().flat_map(Diagnosis::citations));
+        let mut citations = Vec::from_iter(diagnosis.into_iter().flat_map(Diagnosis::citations));
         let cited_rpcs =
             Vec::from_iter(
                 citations
@@ -80,6 +80,12 @@ impl TraceTable {
                     }),
             );
         let follows_get = is_witness_suspect(trace, diagnosis);
+        let followed = match &trace.witness {
+            Some((get, _)) if follows_get => get,
+            _ => &trace.subject,
+        };
+        let main_attempt = select_main_attempt(analysis, followed);
+        citations.retain(|event| !notes::reports_receipt(analysis, trace, main_attempt, *event));
         let mut entry_count = MAX_LISTED_ENTRIES;
         loop {
             let mut table = TraceTable::new(analysis, trace, follows_get, &cited_rpcs, entry_count);

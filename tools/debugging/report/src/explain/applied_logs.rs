@@ -17,9 +17,9 @@ pub(crate) use sent_log::{SentCopy, SentLog};
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::recording::Recording;
+use crate::explain::fast_hash::{FastHashMap, FastHashSet};
 use comparison::ApplyOrderCheck;
 use record::ServiceEvent;
-use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 /// The commands and snapshots that the key/value servers applied. There are none in Lab 2.
@@ -47,7 +47,7 @@ impl<'a> AppliedLogs<'a> {
         let events = &recording.servers.service_events;
         let sent = SentLog::new(recording);
         let decoded = || events.iter().filter(|event| !event.is_encoding);
-        let mut first_calls = HashMap::new();
+        let mut first_calls = FastHashMap::default();
         for call in recording.servers.start_calls.iter() {
             first_calls.entry(call.digest).or_insert(call.at);
         }
@@ -58,7 +58,7 @@ impl<'a> AppliedLogs<'a> {
                 .filter(|_| recording.covers(Source::StartCalls, TEST_START));
             recording.covers(Source::Entries, first_call.copied().unwrap_or(TEST_START))
         };
-        let command_types: HashSet<&str> = decoded()
+        let command_types: FastHashSet<&str> = decoded()
             .filter(|event| {
                 first_calls.contains_key(&event.digest) || !sent.indexes_of(event.digest).is_empty()
             })

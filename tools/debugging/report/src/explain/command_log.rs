@@ -7,8 +7,9 @@ use super::applied_logs::{AppliedLogs, Apply, SentCopy, SentLog};
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::inference::Analysis;
 use crate::analysis::vec_map::VecMap;
+use crate::explain::fast_hash::{FastHashMap, FastHashSet};
 use record::{ServiceEvent, StartCall};
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::iter;
 use std::time::Duration;
 
@@ -59,9 +60,9 @@ pub(crate) struct CommandLog<'a> {
     /// The term of each entry that a leader announced as committed, or that a server applied.
     committed_terms: BTreeMap<u64, u64>,
     /// The applied commands, or `None` if some may not have been recorded.
-    applied_digests: Option<HashSet<u64>>,
+    applied_digests: Option<FastHashSet<u64>>,
     /// The applied commands that no recorded RPC carried.
-    unsent_digests: HashSet<u64>,
+    unsent_digests: FastHashSet<u64>,
 }
 
 /// The copy of a command that a server most likely applied.
@@ -79,18 +80,18 @@ impl<'a> CommandLog<'a> {
             applies: Vec::new(),
             committed_terms: collect_announced_terms(analysis),
             applied_digests: None,
-            unsent_digests: HashSet::new(),
+            unsent_digests: FastHashSet::default(),
         };
         let has_all_applies = analysis.covers(Source::Conversions, TEST_START);
         // When each command first got an entry that no recorded RPC shows.
-        let mut unsent_since = HashMap::new();
+        let mut unsent_since = FastHashMap::default();
         for entry in log.entries.iter().flatten().filter(|e| e.index.is_none()) {
             unsent_since
                 .entry(entry.call.digest)
                 .or_insert(entry.call.at);
         }
-        let mut last_indexes: BTreeMap<_, Option<u64>> = BTreeMap::new();
-        let mut sent_so_far: HashMap<u64, Vec<&SentCopy>> = HashMap::new();
+        let mut last_indexes: FastHashMap<_, Option<u64>> = FastHashMap::default();
+        let mut sent_so_far: FastHashMap<u64, Vec<&SentCopy>> = FastHashMap::default();
         for apply in &logs.applies {
             let event = apply.command;
             let all_copies = logs.sent.copies_of(event.digest);
@@ -222,7 +223,7 @@ impl<'a> CommandLog<'a> {
 
 /// Returns the terms of the entries that a leader's commit index covered, by index.
 fn collect_announced_terms(analysis: &Analysis<'_>) -> BTreeMap<u64, u64> {
-    let mut commit_indexes = BTreeMap::new();
+    let mut commit_indexes = FastHashMap::default();
     for rpc in analysis.rpcs.iter().filter(|rpc| rpc.is_from_leader()) {
         let highest = commit_indexes.entry((rpc.term, rpc.from)).or_insert(None);
         *highest = rpc.commit.max(*highest);
@@ -249,8 +250,8 @@ fn find_entries<'a>(analysis: &Analysis<'a>, sent: &SentLog) -> Vec<Option<LogEn
         .map(|call| unsent_entry(analysis, call, &last_accepted));
     let mut entries = Vec::from_iter(unsent);
     let elections = analysis.role_changes().iter().filter(|c| c.is_leader());
-    let leaders: HashMap<u64, usize> = elections.map(|c| (c.term, c.server)).collect();
-    let mut calls_by_digest: HashMap<u64, Vec<usize>> = HashMap::new();
+    let leaders: FastHashMap<u64, usize> = elections.map(|c| (c.term, c.server)).collect();
+    let mut calls_by_digest: FastHashMap<u64, Vec<usize>> = FastHashMap::default();
     for (number, call) in calls.iter().enumerate() {
         calls_by_digest.entry(call.digest).or_default().push(number);
     }

@@ -4,13 +4,13 @@ use super::applied_logs::AppliedLogs;
 use super::command_log::CommandLog;
 use super::trace::Trace;
 use crate::analysis::inference::Analysis;
+use crate::explain::fast_hash::FastHashMap;
 use std::cell::OnceCell;
-use std::collections::HashMap;
 use std::ops::Deref;
 
 /// The ID of the operation in each entry, by the entry's index and term. It is `None` unless
 /// `start` is known to have been called for exactly one.
-pub(crate) type EntryOperations = HashMap<(Option<u64>, Option<u64>), Option<u64>>;
+pub(crate) type EntryOperations = FastHashMap<(Option<u64>, Option<u64>), Option<u64>>;
 
 /// An [`Analysis`] plus what is inferred about the clients and the key/value servers.
 pub(crate) struct ServiceAnalysis<'r, 'a> {
@@ -59,7 +59,7 @@ impl<'r, 'a> ServiceAnalysis<'r, 'a> {
     }
 
     pub(crate) fn entry_operations(&self) -> EntryOperations {
-        let mut operations = EntryOperations::new();
+        let mut operations = EntryOperations::default();
         for request in &self.requests {
             let operation = (!request.is_auxiliary).then(|| self.operations[request.operation].id);
             let calls = request.start_calls.iter();

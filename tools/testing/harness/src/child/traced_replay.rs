@@ -1,15 +1,17 @@
 //! Finds out which of the student's lines ran in some segments of a failed simulation.
 //!
 //! Tracing is far too slow for a whole run, and only the failure shows which segments matter. The
-//! failed process therefore replays its run in a second process, which traces just those.
+//! failed process therefore replays its run in a second process, which traces just those. It
+//! stops at the first checkpoint after them, or else at the failure.
 
-use super::{ipc, source_files};
+use super::{ipc, lock_ignoring_poison, source_files};
 use crate::protocol::{self, RunRequest};
 use serde::{Deserialize, Serialize};
 use sim::os::OwnedFd;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::Mutex;
 use std::time::Duration;
 
 /// The CPU time after which the replay gives up, because it delays the failure message. It is not
@@ -19,9 +21,13 @@ const MAX_REPLAY_CPU_TIME: Duration = Duration::from_secs(2);
 /// How long to wait for the replay. This matters only if it hangs.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The point at which a run failed. A replay that fails elsewhere was a different run.
+/// The checkpoints that this run has passed.
+static CHECKPOINTS: Mutex<Vec<RunPoint>> = Mutex::new(Vec::new());
+
+/// A checkpoint, or the point at which a run failed. A replay that stops at a point that the
+/// original never reached was a different run.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct FailurePoint {
+pub(super) struct RunPoint {
     pub(super) time: Duration,
     pub(super) segment: usize,
 }
@@ -37,13 +43,13 @@ pub(super) struct TracedLine {
 /// The answer of the replay.
 #[derive(Serialize, Deserialize)]
 struct Trace {
-    failure: Option<FailurePoint>,
+    end: Option<RunPoint>,
     lines: Vec<TracedLine>,
 }
 
 /// Replays this process's run, and returns the lines that ran in `segments`, in order. Returns
-/// `None` if the run is not to be traced, or if the replay did not reach the same failure.
-pub(super) fn replay(segments: Vec<usize>, failure: FailurePoint) -> Option<Vec<TracedLine>> {
+/// `None` if the run is not to be traced, or if the replay was a different run.
+pub(super) fn replay(segments: Vec<usize>, failure: RunPoint) -> Option<Vec<TracedLine>> {
     // The command line of a fork is its parent's, which would start all the tests again.
     if !protocol::was_started_as_child() {
         return None;
@@ -59,7 +65,25 @@ pub(super) fn replay(segments: Vec<usize>, failure: FailurePoint) -> Option<Vec<
     run.trace = None;
     request.traced_segments = segments;
     let trace = run_replay(&request).ok()??;
-    (trace.failure == Some(failure)).then_some(trace.lines)
+    let end = trace.end?;
+    let is_same_run = end == failure || lock_ignoring_poison(&CHECKPOINTS).contains(&end);
+    is_same_run.then_some(trace.lines)
+}
+
+/// Marks a point at which a replay can stop, and stops if this process is a replay whose segments
+/// are all behind it. Call this regularly on a simulated thread.
+pub(super) fn pass_checkpoint() {
+    let Some(segment) = sim::end_segment() else {
+        return;
+    };
+    let time = record::elapsed();
+    let point = RunPoint { time, segment };
+    sim::unsimulated(|| {
+        lock_ignoring_poison(&CHECKPOINTS).push(point);
+        if requested_segments().is_some_and(|all| all.iter().all(|traced| *traced < segment)) {
+            answer_if_requested(Some(point));
+        }
+    });
 }
 
 fn run_replay(request: &RunRequest) -> std::io::Result<Option<Trace>> {
@@ -90,8 +114,8 @@ pub(super) fn start_tracing_if_requested() {
     }
 }
 
-/// If this process is such a replay, sends the trace and exits. `failure` is `None` for a pass.
-pub(super) fn answer_if_requested(failure: Option<FailurePoint>) {
+/// If this process is such a replay, sends the trace and exits. `end` is `None` for a pass.
+pub(super) fn answer_if_requested(end: Option<RunPoint>) {
     if requested_segments().is_none() {
         return;
     }
@@ -103,7 +127,7 @@ pub(super) fn answer_if_requested(failure: Option<FailurePoint>) {
             is_locked: line.is_locked,
         });
     }
-    if let Ok(line) = protocol::encode_line(&Trace { failure, lines }) {
+    if let Ok(line) = protocol::encode_line(&Trace { end, lines }) {
         ipc::send_line_to_parent(&line);
     }
     std::process::exit(0)

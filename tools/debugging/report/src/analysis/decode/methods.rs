@@ -16,15 +16,17 @@ pub(super) fn classify_methods(recorded: &RecordedRpcs) -> Vec<RpcKind> {
         .iter()
         .map(|method| normalize_name(&method.name))
         .collect();
+    let mut has_server_calls = vec![false; names.len()];
+    let mut has_client_calls = vec![false; names.len()];
+    for rpc in recorded.iter() {
+        match (&rpc.sender, rpc.server) {
+            (Sender::Client(_), _) => has_client_calls[usize::from(rpc.method)] = true,
+            (_, Some(_)) => has_server_calls[usize::from(rpc.method)] = true,
+            (_, None) => {}
+        }
+    }
     let is_called_by_server = |name: &String| {
-        recorded
-            .iter()
-            .any(|rpc| is_between_servers(rpc) && names[usize::from(rpc.method)] == *name)
-    };
-    let is_called_by_client = |method: usize| {
-        recorded
-            .iter()
-            .any(|rpc| matches!(rpc.sender, Sender::Client(_)) && usize::from(rpc.method) == method)
+        (0..names.len()).any(|method| has_server_calls[method] && names[method] == *name)
     };
     let mentions_vote = |name: &String| name.contains("vote");
 
@@ -41,7 +43,7 @@ pub(super) fn classify_methods(recorded: &RecordedRpcs) -> Vec<RpcKind> {
             RpcKind::PreVote
         } else if mentions_vote(name) && has_single_vote_method {
             RpcKind::Vote
-        } else if !is_leader_method(name) || is_called_by_client(method) {
+        } else if !is_leader_method(name) || has_client_calls[method] {
             // A server may forward a client's `Append` to the leader. That is not AppendEntries.
             RpcKind::Unknown
         } else if name.contains("snapshot") {

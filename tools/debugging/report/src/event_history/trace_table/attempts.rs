@@ -1,6 +1,6 @@
 //! The rows of a trace, which show an operation's requests and what the servers did with them.
 
-use super::{Row, TEXT_END_CHARS, threads};
+use super::{Row, TEXT_END_CHARS, notes, threads};
 use crate::analysis::citation::CitableRpc;
 use crate::analysis::coverage::Count;
 use crate::analysis::facts::Role;
@@ -83,8 +83,10 @@ pub(super) fn describe_operation(
         .final_attempt()
         .into_iter()
         .chain(traced.attempts.last());
-    let is_called = |attempt: &&Attempt<'_>| attempt.start == StartUse::Called;
-    let with_entries = traced.attempts.iter().filter(is_called);
+    let with_entries = traced.attempts.iter().filter(|attempt| {
+        let mut entries = attempt.entries.iter();
+        entries.any(|entry| notes::is_likely_entry(analysis, entry))
+    });
     let singles = with_entries.take(entry_count).chain(last);
     let mut singles = BTreeSet::from_iter(singles.map(|attempt| attempt.request.number));
     singles.extend(cited);
@@ -271,7 +273,10 @@ fn describe_outcome(
             let rpc = rpcs.get(request.rpc_id);
             let reply = rpc.and_then(|rpc| rpcs.describe_reply(rpc));
             let reply = without_struct_name(reply.as_deref().unwrap_or("(not recorded)"));
-            format!("replied {}", shorten_values(&reply))
+            // The recording has only the start of a long reply.
+            let is_cut_off = reply.starts_with('{') && !reply.ends_with('}');
+            let end = if is_cut_off { " }" } else { "" };
+            format!("replied {}{end}", shorten_values(&reply))
         }
     };
     let mut own_id = request.id_fields.clone().unwrap_or_default();

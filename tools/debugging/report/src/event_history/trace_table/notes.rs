@@ -1,6 +1,7 @@
 //! The notes of a trace, which say what became of the entries and how far the servers had come.
 
 use super::{name_operation, threads};
+use crate::analysis::citation::{Citation, Entry};
 use crate::analysis::coverage::Source;
 use crate::analysis::text::format_seconds;
 use crate::event_history::wording::shorten;
@@ -11,11 +12,8 @@ use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, Delivery, OperationTrace, Trace, WriteFault};
 use crate::partitions::format_server_list;
 use record::ServiceEvent;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-
-/// The number of writes that are listed between two copies of a write.
-const MAX_LISTED_WRITES: usize = 2;
 
 /// A long request is cut to this many characters at each end.
 const REQUEST_END_CHARS: usize = 70;
@@ -38,6 +36,60 @@ impl Reader {
             occasion,
         })
     }
+
+    /// Returns the server of the main attempt, if the subject never returned.
+    fn at_end(
+        analysis: &ServiceAnalysis<'_, '_>,
+        trace: &Trace<'_>,
+        main_attempt: Option<&Attempt<'_>>,
+    ) -> Option<Reader> {
+        trace.pending()?;
+        Some(Reader {
+            server: main_attempt?.request.server?,
+            time: analysis.end,
+            occasion: "by the end",
+        })
+    }
+}
+
+/// Returns the server that answered or still handles the subject, and the one that answered the
+/// Get, as far as there are any.
+fn find_readers(
+    analysis: &ServiceAnalysis<'_, '_>,
+    trace: &Trace<'_>,
+    main_attempt: Option<&Attempt<'_>>,
+) -> Vec<Reader> {
+    let answerer = Reader::of_reply(&trace.subject, "when it replied").or(Reader::at_end(
+        analysis,
+        trace,
+        main_attempt,
+    ));
+    let get = trace.witness.as_ref().map(|(get, _)| get);
+    let get_answerer = get.and_then(|get| Reader::of_reply(get, "when it answered the Get"));
+    answerer.into_iter().chain(get_answerer).collect()
+}
+
+/// Whether `event` is a server's receipt of the subject's first entry, which a note always reports.
+pub(super) fn reports_receipt(
+    analysis: &ServiceAnalysis<'_, '_>,
+    trace: &Trace<'_>,
+    main_attempt: Option<&Attempt<'_>>,
+    event: Citation,
+) -> bool {
+    let entries = trace.subject.entries();
+    let likely = entries.filter(|entry| is_likely_entry(analysis, entry));
+    let Some(first) = likely.min_by_key(|entry| entry.call.at) else {
+        return false;
+    };
+    let is_receipt = |reader: &Reader| match analysis.delivery(first, reader.server, reader.time) {
+        Delivery::Applied(applied) => Citation::of_conversion(applied).has_same_entry(event),
+        _ => false,
+    };
+    event.entry() == Entry::Conversion
+        && analysis.command_log().fate(first) == Fate::Committed
+        && find_readers(analysis, trace, main_attempt)
+            .iter()
+            .any(is_receipt)
 }
 
 /// Returns the notes for `trace`. At least one entry gets a note of its own, and at most
@@ -50,27 +102,22 @@ pub(super) fn describe_log(
     entry_count: usize,
 ) -> Vec<String> {
     let subject = &trace.subject;
-    let main_server = main_attempt.and_then(|attempt| attempt.request.server);
-    let at_end = main_server
-        .filter(|_| trace.pending().is_some())
-        .map(|server| Reader {
-            server,
-            time: analysis.end,
-            occasion: "by the end",
-        });
-    let answerer = Reader::of_reply(subject, "when it replied").or(at_end);
-    let get = trace.witness.as_ref().map(|(get, _)| get);
-    let get_answerer = get.and_then(|get| Reader::of_reply(get, "when it answered the Get"));
-    let readers = Vec::from_iter(answerer.into_iter().chain(get_answerer));
+    let readers = find_readers(analysis, trace, main_attempt);
 
-    let mut entries = Vec::from_iter(subject.entries());
+    let (mut entries, mut calls): (Vec<&LogEntry<'_>>, Vec<_>) = subject
+        .entries()
+        .partition(|entry| is_likely_entry(analysis, entry));
     entries.sort_by_key(|entry| entry.call.at);
-    let unlisted = entries.split_off(entries.len().min(entry_count.max(1)));
+    let mut unlisted = entries.split_off(entries.len().min(entry_count.max(1)));
+    calls.extend(unlisted.extract_if(.., |entry| entry.index.is_none()));
     let describe = |entry: &&LogEntry<'_>| describe_entry(analysis, subject, entry, &readers);
     let mut notes = Vec::from_iter(trace.pending().and_then(describe_last_request));
     notes.extend(entries.iter().map(describe));
     if !unlisted.is_empty() {
         notes.push(summarize_entries(analysis, subject, &unlisted));
+    }
+    if !calls.is_empty() {
+        notes.push(summarize_calls(subject, &calls, !entries.is_empty()));
     }
     if trace.witness.is_some() {
         notes.extend(describe_writes_between_copies(analysis, subject));
@@ -87,23 +134,23 @@ pub(super) fn describe_log(
         notes.push(format!(
             "{name} may have entries that the lab could not tie to a request"
         ));
-    } else if entries.is_empty() {
+    } else if subject.entries().next().is_none() {
         notes.push(format!("no log entry holds {name}"));
     } else if entry_count > 0 && analysis.applied_logs().sent.has_no_ops() {
         notes.push("these indexes count Raft's no-op entries".to_string());
     }
 
-    if let Some(reader) = at_end {
+    if let Some(reader) = Reader::at_end(analysis, trace, main_attempt) {
         notes.push(describe_apply_loop(analysis, reader));
         let leaders = analysis.leaders_at(analysis.end);
         if !leaders.is_empty() && leaders != [reader.server] {
             let list = format_server_list(&leaders);
             notes.push(match leaders[..] {
-                [_] => format!("now: the leader is server {list}"),
-                _ => format!("now: servers {list} each act as the leader"),
+                [_] => format!("now: server {list} was last seen as the leader"),
+                _ => format!("now: servers {list} were each last seen as the leader"),
             });
         }
-    } else if let Some(reader) = get_answerer.or(answerer)
+    } else if let Some(&reader) = readers.last()
         && trace.write_with(WriteFault::Repeated).is_none()
     {
         let progress = describe_progress(analysis, reader);
@@ -114,6 +161,24 @@ pub(super) fn describe_log(
         ));
     }
     notes
+}
+
+/// Whether the call of `start` probably added `entry`. If no RPC carried it and the server's role
+/// is unknown, as it is once `get_state` hangs, then `start` may as well have refused the command.
+pub(super) fn is_likely_entry(analysis: &ServiceAnalysis<'_, '_>, entry: &LogEntry<'_>) -> bool {
+    entry.term.is_some() || analysis.command_log().fate(entry) == Fate::Committed
+}
+
+/// Counts the `calls` of `start` whose results are unknown.
+fn summarize_calls(
+    subject: &OperationTrace<'_>,
+    calls: &[&LogEntry<'_>],
+    are_further: bool,
+) -> String {
+    let count = subject.count(calls.len());
+    let other = if are_further { " other" } else { "" };
+    let noun = if calls.len() == 1 { "call" } else { "calls" };
+    format!("{count}{other} {noun} of start() added no entry that a recorded RPC shows")
 }
 
 /// If the clerk retried, shows the last request as it was sent.
@@ -171,8 +236,8 @@ fn describe_entry(
     }
 }
 
-/// If `write` was committed more than once, lists the other writes to its key that were committed
-/// between the first and the last copy. Those of the same client come first.
+/// If `write` was committed more than once, names another write to its key that was committed
+/// between the first and the last copy, and counts the rest. It prefers one of the same client.
 fn describe_writes_between_copies(
     analysis: &ServiceAnalysis<'_, '_>,
     write: &OperationTrace<'_>,
@@ -197,14 +262,17 @@ fn describe_writes_between_copies(
             }
         }
     }
-    let listed = others.iter().take(MAX_LISTED_WRITES);
-    let mut clauses = Vec::from_iter(
-        listed.map(|((_, index, _), other)| format!("{} at index {index}", name_operation(other))),
-    );
-    if others.len() > clauses.len() {
-        clauses.push(format!("{} more to this key", others.len() - clauses.len()));
-    }
-    (!others.is_empty()).then(|| format!("writes between its copies: {}", clauses.join(", ")))
+    let ((_, index, _), first) = others.first_key_value()?;
+    let name = name_operation(first);
+    // A retried write has several entries.
+    let writes = BTreeSet::from_iter(others.values().map(|other| other.id));
+    let rest = match writes.len() - 1 {
+        0 => String::new(),
+        count => format!(", {count} more to this key"),
+    };
+    Some(format!(
+        "writes between its copies: {name} at index {index}{rest}"
+    ))
 }
 
 /// Names the operation for which the call of `start` with this number was made.
@@ -237,9 +305,13 @@ fn describe_deliveries(
         let server = reader.server;
         let clause = match analysis.delivery(entry, server, reader.time) {
             Delivery::Applied(event) => format!("received {pronoun} at {}", at(event)),
-            Delivery::Snapshot(event) => format!("decoded a snapshot instead at {}", at(event)),
-            Delivery::Skipped(_) => format!("decoded later entries, but not {pronoun}"),
-            Delivery::NotYet => format!("had not decoded {pronoun} {}", reader.occasion),
+            Delivery::Snapshot(event) => format!("received a snapshot instead at {}", at(event)),
+            Delivery::Skipped(_) => {
+                format!("received later entries, but was not seen to receive {pronoun}")
+            }
+            Delivery::NotYet => {
+                format!("had not been seen to receive {pronoun} {}", reader.occasion)
+            }
             Delivery::Unknown => format!("was not seen to receive {pronoun}"),
         };
         clauses.push(format!("; server {server} {clause}"));
@@ -273,8 +345,8 @@ fn summarize_entries(
     format!("its other entries: {}", clauses.join("; "))
 }
 
-/// Says how far the reader's service had come, as in "decoded up to index 7 (at 1.2500)". It may
-/// have taken more from the apply channel, which the lab cannot see.
+/// Says how far the reader's service had come, as in "been seen to receive 3 commands". The
+/// lab sees only what a service decodes, and it may have taken more from the apply channel.
 fn describe_progress(analysis: &ServiceAnalysis<'_, '_>, reader: Reader) -> String {
     let Reader { server, time, .. } = reader;
     let log = analysis.command_log();
@@ -291,12 +363,16 @@ fn describe_progress(analysis: &ServiceAnalysis<'_, '_>, reader: Reader) -> Stri
         .coverage
         .count(Source::Conversions, started, applies.len());
     let mut progress = match last.map(|last| last.certain_index()) {
-        _ if restored.is_some() => format!("decoded no command since a snapshot at {at}"),
-        Some(Some(index)) => format!("decoded up to index {index} (at {at})"),
-        Some(None) if applies.len() == 1 => format!("decoded {count} command (at {at})"),
-        Some(None) => format!("decoded {count} commands (the last at {at})"),
-        None if count.is_zero() => "not been seen to decode a command".to_string(),
-        None => "decoded no command that is still in the recording".to_string(),
+        _ if restored.is_some() => {
+            format!("been seen to receive no command since a snapshot at {at}")
+        }
+        Some(Some(index)) => format!("been seen to receive up to index {index} (at {at})"),
+        Some(None) if applies.len() == 1 => {
+            format!("been seen to receive {count} command (at {at})")
+        }
+        Some(None) => format!("been seen to receive {count} commands (the last at {at})"),
+        None if count.is_zero() => "not been seen to receive a command".to_string(),
+        None => "received no command that is still in the recording".to_string(),
     };
     if let Some(restart) = analysis.last_restart(server, Duration::ZERO, time) {
         progress += &format!(" after its restart at {}", format_seconds(restart.time()));
@@ -316,7 +392,7 @@ fn describe_apply_loop(analysis: &ServiceAnalysis<'_, '_>, reader: Reader) -> St
     if let Some((index, other)) = furthest.max()
         && Some(index) > last.and_then(|last| last.index)
     {
-        text += &format!("; server {other} has decoded index {index}");
+        text += &format!("; server {other} has received index {index}");
     }
     let mut events = analysis.servers.service_events.iter();
     let latest =

@@ -19,7 +19,7 @@ pub(super) fn describe_apply_thread(latest: &ServiceEvent) -> Option<String> {
     Some(
         match locate(&backtrace(ThreadActivity::Conversion(latest.at))) {
             Some(place) => format!("its apply loop is at {place}"),
-            None => "the thread that decoded its last command has ended".to_string(),
+            None => "the thread that received its last command has ended".to_string(),
         },
     )
 }

@@ -31,7 +31,12 @@ impl Adjacency {
 
     /// Whether `index` may be applied right after `last`.
     pub(super) fn is_next(&self, last: u64, index: u64) -> bool {
-        last < index && index <= self.highest_next(last)
+        last < index && !self.is_too_high(last, index)
+    }
+
+    /// Whether an index between `last` and `index` may not be skipped.
+    fn is_too_high(&self, last: u64, index: u64) -> bool {
+        index > last + 1 && index > self.highest_next(last)
     }
 
     /// Trims two sorted lists of indexes, until the first of `after` may follow the first of
@@ -46,7 +51,7 @@ impl Adjacency {
         may_repeat: bool,
     ) -> Option<(&'i [u64], &'i [u64])> {
         let is_too_low = |last: u64, index: u64| index < last || (index == last && !may_repeat);
-        let is_too_high = |last: u64, index: u64| index > self.highest_next(last);
+        let is_too_high = |last: u64, index: u64| self.is_too_high(last, index);
         loop {
             let last = *before.first()?;
             let index = *after.first()?;

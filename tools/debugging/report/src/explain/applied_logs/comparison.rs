@@ -4,8 +4,8 @@
 use super::adjacency::Adjacency;
 use super::sent_log::SentLog;
 use super::steps::{AppliedStep, PriorState};
+use crate::explain::fast_hash::{FastHashMap, FastHashSet};
 use record::ServiceEvent;
-use std::collections::{HashMap, HashSet};
 use std::ops::RangeInclusive;
 
 /// A server applied a command that was not the next one in the log, so it skipped or repeated
@@ -78,19 +78,19 @@ pub(super) struct ApplyOrderCheck<'a, 's> {
     /// Skips only the indexes at which a no-op was sent.
     certain_order: Adjacency,
     /// For each command, the steps that directly followed it.
-    successors: HashMap<u64, Vec<usize>>,
+    successors: FastHashMap<u64, Vec<usize>>,
 }
 
 impl<'a, 's> ApplyOrderCheck<'a, 's> {
     pub(super) fn new(steps: Vec<AppliedStep<'a>>, sent: &'s SentLog) -> ApplyOrderCheck<'a, 's> {
         let digests = || steps.iter().map(|step| step.command.digest);
-        let applied: HashSet<u64> = digests().collect();
+        let applied: FastHashSet<u64> = digests().collect();
         let may_be_no_op = |command: &Option<u64>| command.is_none_or(|c| !applied.contains(&c));
         let mut comparison = ApplyOrderCheck {
             indexes: digests().map(|digest| sent.indexes_of(digest)).collect(),
             possible_order: Adjacency::new(sent.find_indexes(may_be_no_op)),
             certain_order: Adjacency::new(sent.find_indexes(Option::is_none)),
-            successors: HashMap::new(),
+            successors: FastHashMap::default(),
             steps,
             sent,
         };
@@ -288,7 +288,7 @@ impl<'a, 's> ApplyOrderCheck<'a, 's> {
     /// Returns the first two commands that were applied at the same index. Only commands whose
     /// index is certain are compared.
     pub(super) fn find_divergence(&self) -> Option<Divergence<'a>> {
-        let mut first_by_index = HashMap::new();
+        let mut first_by_index = FastHashMap::default();
         self.steps
             .iter()
             .zip(&self.indexes)

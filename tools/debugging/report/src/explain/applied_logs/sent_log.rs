@@ -1,7 +1,8 @@
 //! The commands that AppendEntries RPCs carried, whether or not they were committed.
 
 use crate::analysis::recording::Recording;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use crate::explain::fast_hash::{FastHashMap, FastHashSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// An entry with a command, as the first AppendEntries with it showed it.
@@ -19,17 +20,17 @@ pub(crate) struct SentCopy {
 #[derive(Default)]
 pub(crate) struct SentLog {
     /// The entries with each command, in chronological order.
-    pub(crate) copies: HashMap<u64, Vec<SentCopy>>,
+    pub(crate) copies: FastHashMap<u64, Vec<SentCopy>>,
     /// The indexes of those entries, in ascending order.
-    indexes: HashMap<u64, Vec<u64>>,
+    indexes: FastHashMap<u64, Vec<u64>>,
     /// `None` stands for an entry without a command.
-    commands: HashMap<u64, BTreeSet<Option<u64>>>,
+    commands: FastHashMap<u64, BTreeSet<Option<u64>>>,
 }
 
 impl SentLog {
     pub(super) fn new(recording: &Recording) -> SentLog {
         let mut log = SentLog::default();
-        let mut seen = HashSet::new();
+        let mut seen = FastHashSet::default();
         for rpc in &recording.rpcs {
             for (index, entry) in rpc.indexed_entries() {
                 if !seen.insert((index, entry.term, entry.digest)) {

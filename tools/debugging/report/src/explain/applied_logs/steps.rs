@@ -2,8 +2,8 @@
 
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::recording::Recording;
+use crate::explain::fast_hash::{FastHashMap, FastHashSet};
 use record::ServiceEvent;
-use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 /// One application of a command by a running server. A step refers to other steps by their
@@ -39,15 +39,15 @@ pub(super) enum PriorState<'a> {
 /// Returns a step for each command that a running server applied, in chronological order.
 pub(super) fn collect_steps<'a>(
     recording: &'a Recording,
-    command_types: &HashSet<&str>,
+    command_types: &FastHashSet<&str>,
 ) -> Vec<AppliedStep<'a>> {
     let events = &recording.servers.service_events;
     // The current state of each `(server, incarnation)`.
-    let mut states: HashMap<(usize, usize), PriorState<'_>> = HashMap::new();
-    let mut last_step_by_thread = HashMap::new();
-    let mut sources_by_digest: HashMap<u64, Vec<Option<usize>>> = HashMap::new();
+    let mut states: FastHashMap<(usize, usize), PriorState<'_>> = FastHashMap::default();
+    let mut last_step_by_thread = FastHashMap::default();
+    let mut sources_by_digest: FastHashMap<u64, Vec<Option<usize>>> = FastHashMap::default();
     let mut steps: Vec<AppliedStep<'_>> = Vec::new();
-    let mut restoring_threads = HashSet::new();
+    let mut restoring_threads = FastHashSet::default();
     for event in events
         .iter()
         .take_while(|event| recording.is_before_shutdown(event.at))

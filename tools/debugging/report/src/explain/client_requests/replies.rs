@@ -270,16 +270,12 @@ fn collect_reactions<'a>(
     replies: &'a [Option<Reply>],
     operations: &'a [HistoryEntry],
 ) -> Vec<ClerkReaction<'a>> {
-    let mut attempts_by_operation: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    let mut attempts_by_operation = vec![Vec::new(); operations.len()];
     for (position, request) in requests.iter().enumerate() {
-        attempts_by_operation
-            .entry(request.operation)
-            .or_default()
-            .push(position);
+        attempts_by_operation[request.operation].push(position);
     }
     let mut reactions = Vec::new();
-    for (operation, attempts) in attempts_by_operation {
-        let operation = &operations[operation];
+    for (operation, attempts) in operations.iter().zip(attempts_by_operation) {
         // If a clerk asks several servers at once, the order of its requests reveals nothing.
         let is_sequential = attempts.windows(2).all(|pair| {
             requests[pair[0]]

@@ -64,7 +64,7 @@ fn index_of_a_repeated_command_is_not_guessed() {
             "12*30+10 ask 1 5 refused; {appends}; 16*30+10 executes 1 x"
         ));
         assert!(
-            text.contains("server 1 has decoded 30 commands (the last at 0.3060)"),
+            text.contains("server 1 has been seen to receive 30 commands (the last at 0.3060)"),
             "{text}"
         );
         assert!(!text.contains("up to index"), "{text}");
@@ -75,15 +75,25 @@ fn index_of_a_repeated_command_is_not_guessed() {
 fn server_that_decoded_nothing_may_still_have_received_an_entry() {
     let text = trace("12 ask 1 5 no; 13 1>0 append 2 0/0 [2:x] yes; 20 executes 0 x");
     assert!(
-        text.contains("server 1 had not decoded it by the end"),
+        text.contains("server 1 had not been seen to receive it by the end"),
         "{text}"
     );
     assert!(
-        text.contains("has not been seen to decode a command"),
+        text.contains("has not been seen to receive a command"),
         "{text}"
     );
-    assert!(text.contains("server 0 has decoded index 1"), "{text}");
-    assert!(!text.contains("received"), "{text}");
+    assert!(text.contains("server 0 has received index 1"), "{text}");
+    assert!(!text.contains("server 1 received"), "{text}");
+}
+
+#[test]
+fn calls_of_start_with_unknown_results_are_not_entries() {
+    let mut recording = record_failure(&format!("{PENDING_PUT}; 12*9+10 ask 2 5 refused"));
+    recording.unresponsive = Some((1, std::time::Duration::ZERO));
+    let text = format_trace(&Analysis::new(&recording));
+    let note = "\n  9 calls of start() added no entry that a recorded RPC shows\n";
+    assert!(text.contains(note), "{text}");
+    assert!(!text.contains("entries"), "{text}");
 }
 
 #[test]
