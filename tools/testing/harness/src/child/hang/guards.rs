@@ -1,7 +1,7 @@
 //! Reads the source code to find the lock guards that a thread has in scope.
 //!
 //! Only the simulator knows who holds a lock, and only for `parking_lot`. Otherwise this is the
-//! best evidence. It follows the indentation, and misses a guard that is not in a plain variable.
+//! best evidence. It only matches braces, and misses a guard that is not in a plain variable.
 
 use crate::child::source_files::{is_lab_test_file, workspace_dir};
 use crate::child::thread_status::ThreadStatus;
@@ -44,7 +44,6 @@ pub(super) fn find_guards(status: &ThreadStatus) -> Vec<Guard> {
 /// The search goes upward through the enclosing blocks, to the start of the function or closure. A
 /// guard does not count if a later line may have moved it, as `drop(state)` does.
 fn find_guards_at(source: &str, line_number: usize, is_in_closure: bool) -> Vec<(usize, &str)> {
-    let indent_of = |line: &str| line.len() - line.trim_start().len();
     let lines = Vec::from_iter(source.lines().take(line_number));
     let Some((target, earlier)) = lines.split_last() else {
         return Vec::new();
@@ -58,14 +57,22 @@ fn find_guards_at(source: &str, line_number: usize, is_in_closure: bool) -> Vec<
     {
         return guards;
     }
-    let mut min_indent = indent_of(target);
+    // The number of blocks around the current line that end before the target.
+    let mut depth = 0;
     for (index, line) in earlier.iter().enumerate().rev() {
         let code = strip_comment(line).trim();
-        if code.is_empty() || indent_of(line) > min_indent {
+        let mut opens_block = false;
+        for c in code.chars().rev() {
+            match c {
+                '}' => depth += 1,
+                '{' if depth > 0 => depth -= 1,
+                '{' => opens_block = true,
+                _ => {}
+            }
+        }
+        if depth > 0 {
             continue;
         }
-        let opens_block = indent_of(line) < min_indent;
-        min_indent = indent_of(line);
         let is_function = code.split(' ').any(|word| word == "fn");
         if is_function || (opens_block && opens_closure(code)) {
             break;
@@ -132,6 +139,7 @@ mod tests {
             ("let s = a.lock();¦drop(s);¦s = b.lock();¦wait();", "b"),
             ("let s = a.lock(); // drop(s)¦f(x.s);¦wait();", "a"),
             ("let s = a.lock();¦wait().map(|x| x.y)", "a"),
+            ("    let s = a.lock();¦if x {¦return;¦}¦wait();", "a"),
             ("let s = a.lock();", ""),
             ("let s = a.lock();¦drop(s);¦wait();", ""),
             ("let s = a.lock();¦self.finish(s, 1);¦wait();", ""),
