@@ -10,16 +10,20 @@
 //! | --- | --- |
 //! | The first of a task or a thread | early |
 //! | A later one of the same task or thread | as in Go |
-//! | One that closely follows an early failure, as when each retry has a new thread | as in Go |
+//! | A first one beyond the rate limit, which retries on new threads can reach | as in Go |
 
 use crate::runtime;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// The minimum time between two calls through one endpoint that both fail early. It is shorter than
-/// any heartbeat interval that the tests allow.
-const MIN_EARLY_FAILURE_INTERVAL: Duration = Duration::from_millis(20);
+/// On average, one call through an endpoint may fail early in this time. It is shorter than any
+/// heartbeat interval that the tests allow.
+const EARLY_FAILURE_INTERVAL: Duration = Duration::from_millis(20);
+
+/// How long an endpoint keeps its unused early failures. A busy machine delays the threads of
+/// heartbeats, and then runs many of them at once.
+const BURST_WINDOW: Duration = Duration::from_secs(2);
 
 static ARE_CALLS_SUSPENDED: AtomicBool = AtomicBool::new(false);
 
@@ -34,7 +38,8 @@ pub fn suspend_retired_calls() {
 #[derive(Default)]
 pub(crate) struct Retirement {
     is_retired: AtomicBool,
-    last_early_failure: Mutex<Option<Instant>>,
+    /// When the endpoint will have its whole allowance of early failures again.
+    refilled_at: Mutex<Option<Instant>>,
 }
 
 impl Retirement {
@@ -56,11 +61,12 @@ impl Retirement {
             return false;
         }
         let now = Instant::now();
-        let mut last = self.last_early_failure.lock();
-        if last.is_some_and(|last| now < last + MIN_EARLY_FAILURE_INTERVAL) {
+        let mut refilled_at = self.refilled_at.lock();
+        let next = refilled_at.map_or(now, |at| at.max(now)) + EARLY_FAILURE_INTERVAL;
+        if next > now + BURST_WINDOW {
             return false;
         }
-        *last = Some(now);
+        *refilled_at = Some(next);
         true
     }
 }
