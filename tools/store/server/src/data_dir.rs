@@ -77,8 +77,9 @@ pub fn warn_if_code_changed(folder: &Path, server_binary: &Path) -> Result<()> {
     match fs::read(&path) {
         Ok(original) if original == checksum => {}
         Ok(_) => println!(
-            "Note: a different build of your code created the data in {}.\n\
-             If you have changed Op or Raft's persisted state since then, delete that folder.",
+            "Note: the data in {} is from a different build, and is opened as it is.\n\
+             An update of the lab keeps it readable. Delete that folder only if you have changed\n\
+             Op or Raft's persisted state.",
             folder.display()
         ),
         Err(_) => durable_file::write(&path, &checksum)?,
