@@ -328,5 +328,6 @@ fn unsent_entry<'a>(
     let mut changes = analysis.role_changes_of(call.server, call.at, soon);
     let term = changes.find(|change| change.is_leader())?.term;
     let has_follower = last_accepted.get(&(Some(term), call.server)) > Some(&soon);
-    (!has_follower).then(|| entry(None))
+    let was_refused = has_follower && analysis.covers(Source::Entries, call.at);
+    (!was_refused).then(|| entry(None))
 }

@@ -16,7 +16,8 @@ use std::collections::BTreeSet;
 const MAX_CUTS: usize = 8;
 
 /// The recorder's buffers, each with the sources in it and the verbs of their steps.
-const BUFFERS: [(&[Source], &[&str]); 4] = [
+const BUFFERS: [(&[Source], &[&str]); 5] = [
+    (&Source::SERVER_RPCS, &[">"]),
     (
         &[
             Source::Rpcs,
