@@ -171,7 +171,7 @@ mod tests {
     #[test]
     fn rate_includes_the_repeats_that_the_recording_left_out() {
         assert_eq!(find_rate(5_000, 0), Some(400));
-        assert_eq!(find_rate(50, 0), Some(40_000));
+        assert_eq!(find_rate(48, 0), Some(42_000));
     }
 
     #[test]
