@@ -65,8 +65,9 @@ pub fn format_progress() -> String {
         return String::new();
     }
     let idle_time = record::elapsed().saturating_sub(last_return.unwrap_or_default());
+    let plural = if operations == 1 { "" } else { "s" };
     format!(
-        "  {operations} operations completed using {rpcs} RPCs; {}\n",
+        "  {operations} operation{plural} completed using {rpcs} RPCs; {}\n",
         progress_advice(idle_time)
     )
 }
