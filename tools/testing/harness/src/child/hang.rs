@@ -18,7 +18,7 @@ mod warning;
 
 pub(super) use live_threads::LiveThreads;
 pub(super) use storm::Storm;
-pub(super) use warning::{format_requests, print_threads};
+pub(super) use warning::{omit_shown_trace, print_requests, print_threads};
 
 use super::solution_calls;
 use findings::Cause;

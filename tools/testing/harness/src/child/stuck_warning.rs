@@ -89,15 +89,17 @@ fn print_warning(call: &str) {
     if ipc::request().is_some_and(|request| request.is_untrusted) {
         return;
     }
-    let mut text = std::panic::catch_unwind(hang::format_requests).unwrap_or_default();
+    // The warning is still useful without the requests.
+    let _ = std::panic::catch_unwind(|| hang::print_requests(print_part));
     if cfg!(unix) {
         let gain = match thread_list::may_take_backtraces() {
             true => "any diagnosis",
             false => "each thread's line",
         };
-        text += &format!("  help: press Ctrl-C to get the whole failure now, with {gain}\n");
+        print_part(&format!(
+            "  help: press Ctrl-C to get the whole failure now, with {gain}\n"
+        ));
     }
-    print_part(&text);
 }
 
 /// Notes that the user has pressed Ctrl-C after the warning.

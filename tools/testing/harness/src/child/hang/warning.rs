@@ -14,6 +14,9 @@ use std::time::Duration;
 /// The threads that the warning has listed.
 static SHOWN: OnceLock<Hang> = OnceLock::new();
 
+/// The outline of the trace that the warning has shown.
+static SHOWN_TRACE: OnceLock<String> = OnceLock::new();
+
 /// What tells one hang from another.
 #[derive(PartialEq, Eq)]
 struct Hang {
@@ -49,17 +52,45 @@ pub(in crate::child) fn print_threads(print: impl FnOnce(&str) -> bool) {
 
 /// Whether the user has already seen this list in the warning, apart from its counts.
 pub(super) fn has_shown(dump: &ThreadDump) -> bool {
-    ipc::request().is_some_and(|request| request.inherits_stderr)
-        && SHOWN.get().is_some_and(|shown| *shown == Hang::new(dump))
+    is_warning_visible() && SHOWN.get().is_some_and(|shown| *shown == Hang::new(dump))
 }
 
-/// Returns the lines about any storm, and the trace of the oldest pending operation of a clerk.
-pub(in crate::child) fn format_requests() -> String {
+/// Replaces the trace at the start of a failure's `events`, if the warning showed the same steps.
+pub(in crate::child) fn omit_shown_trace(events: &str) -> String {
+    let mut line_breaks = events.match_indices('\n').map(|(index, _)| index);
+    let end = line_breaks.find(|index| !events[index + 1..].starts_with(' '));
+    let (trace, rest) = events.split_at(end.unwrap_or(events.len()));
+    let is_same_call = SHOWN
+        .get()
+        .is_some_and(|shown| shown.call_times[0] == oldest_clerk_call().map(|call| call.at));
+    if is_warning_visible() && is_same_call && SHOWN_TRACE.get() == Some(&outline(trace)) {
+        return format!("Trace: the same steps as in the warning above{rest}");
+    }
+    events.to_string()
+}
+
+/// Returns a trace without its layout and its numbers, because times and counts keep growing.
+fn outline(trace: &str) -> String {
+    trace.chars().filter(|c| c.is_alphabetic()).collect()
+}
+
+fn is_warning_visible() -> bool {
+    ipc::request().is_some_and(|request| request.inherits_stderr)
+}
+
+/// Passes the lines about any storm, and the trace of a clerk's oldest pending operation, to
+/// `print`, which returns whether it has printed them.
+pub(in crate::child) fn print_requests(print: impl FnOnce(&str) -> bool) {
     let oldest = record::with_operations(|operations| operations.oldest_pending());
     let trace = oldest_clerk_call().and(oldest).and_then(format_trace);
     let since = record::elapsed().saturating_sub(MIN_STUCK_TIME);
     let storm = Storm::find(since, STORM_PERIOD);
     let storm = storm.filter(|storm| storm.is_of_server() || trace.is_none());
-    let parts = storm.map(|storm| storm.format()).into_iter().chain(trace);
-    parts.map(|part| part + "\n").collect()
+    let parts = storm.map(|storm| storm.format()).into_iter();
+    let text: String = parts.chain(trace.clone()).map(|part| part + "\n").collect();
+    if print(&text)
+        && let Some(trace) = trace
+    {
+        SHOWN_TRACE.get_or_init(|| outline(&trace));
+    }
 }
