@@ -24,7 +24,7 @@ use super::solution_calls;
 use findings::Cause;
 use pending_rpc::oldest_pending_rpc;
 use record::Invocation;
-use report::{Diagnosis, Failure};
+use report::{Diagnosis, Failure, FailureKind};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use storm::STORM_PERIOD;
@@ -40,7 +40,9 @@ pub(super) fn add_pending_work(failure: &mut Failure) {
     let operations = report::format_operations();
     let (oldest, others) = operations.split_once('\n').unwrap_or_default();
     failure.add_details(&solution_calls::describe_stuck_call(MIN_STUCK_TIME).unwrap_or_default());
-    failure.add_details(&report::format_progress());
+    if failure.kind == FailureKind::Timeout {
+        failure.add_details(&report::format_progress());
+    }
     failure.add_details(oldest);
     add_to_appendix(failure, others);
 }

@@ -239,8 +239,8 @@ pub(super) fn find_clerk_never_trying_leader(
         .with_cause(futile_requests[0].cite_result())
         .with_context(Some(election.source))
         .note(format!(
-            "it sent {} such requests, none to leader {leader}, and got {reply_count} \
-                     replies",
+            "it sent {} requests in a row to servers other than leader {leader}, and got \
+             {reply_count} replies",
             pending.count(futile_requests.len())
         ))
         .help(
