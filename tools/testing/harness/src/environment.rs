@@ -186,9 +186,9 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_GRADED",
-        meaning: "Ends each test with the grader's \
-                  [final check](submitting.md#previewing-your-score).",
-        values: "1, or failover for that of `--require-failover`",
+        meaning: "Adds the grader's [final check](submitting.md#previewing-your-score). \
+                  `failover` imitates its option `--require-failover`.",
+        values: "1 or failover",
         default: "no final check",
         is_for_simulations: false,
         is_for_maintainers: false,
