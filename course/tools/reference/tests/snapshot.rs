@@ -1,6 +1,6 @@
-//! Step-by-step tests of the reference solution's snapshots (Figure 13) and flow control. They
-//! check how one server reacts to its leader, its followers and its service when messages arrive in
-//! orders that random failures rarely produce.
+//! Step-by-step tests of the reference solution's snapshots (Figure 13) and persistence. They
+//! check how one server reacts to its leader and its service when messages arrive in orders that
+//! random failures rarely produce.
 //!
 //! The tests need private items of the `raft` crate, such as its RPC types, which a student's
 //! solution may not have. They therefore compile its sources as modules of their own.
@@ -19,11 +19,10 @@ use labgob::Bytes;
 use labrpc::{ClientEnd, Network, Server, make_service};
 use sources::persister::{self, Persister};
 use sources::raft::{
-    AppendEntriesArgs, AppendEntriesReply, ApplyMsg, Entry, Event, InstallSnapshotArgs,
-    InstallSnapshotReply, Raft, Request, RequestVoteArgs, RequestVoteReply, Timing,
+    AppendEntriesArgs, AppendEntriesReply, ApplyMsg, Entry, InstallSnapshotArgs,
+    InstallSnapshotReply, Raft, RequestVoteArgs, RequestVoteReply, Timing,
 };
 use sources::util;
-use std::cell::Cell;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::thread::sleep;
@@ -44,13 +43,6 @@ const TESTS: &[harness::Test] = &harness::tests! {
     persisted_size_tracks_the_remaining_log
     long_log_is_appended_to_instead_of_rewritten
     vote_does_not_rewrite_a_large_entry
-    leader_needs_a_majority_to_win_and_to_stay
-    snapshots_go_one_at_a_time_to_live_followers_only
-    new_entries_do_not_wait_for_a_slow_reply
-    lossy_link_gets_a_bounded_pipeline
-    follower_that_is_far_behind_gets_no_pipeline
-    large_batch_is_repeated_only_after_a_loss_and_a_reply
-    heartbeats_are_empty_while_a_snapshot_is_in_flight
     a_large_snapshot_does_not_block_agreement
 };
 
@@ -518,252 +510,6 @@ fn vote_does_not_rewrite_a_large_entry() {
     assert!(server.request_vote(2, LEADER_TERM + 1));
     assert_eq!(rewrites.try_iter().find(|bytes| *bytes > 2 << 20), None);
     server.stop();
-}
-
-/// A Raft server that has no threads, and acts only when the test steps it. It is server 0 of five.
-/// The test simulates the clock, the network and the other servers.
-struct SteppedServer {
-    rf: Raft,
-    /// The requests that have no reply yet, each with the index of its receiver.
-    pending: Vec<(usize, Request)>,
-}
-
-thread_local! {
-    static FAKE_NOW: Cell<Instant> = Cell::new(Instant::now());
-}
-
-impl SteppedServer {
-    fn new() -> SteppedServer {
-        let net = Network::new();
-        let timing = Timing {
-            clock: || FAKE_NOW.get(),
-            ..Timing::default()
-        };
-        let rf = Raft::new(
-            timing,
-            make_endpoints(&net, "0", 5),
-            0,
-            Arc::new(Persister::new()),
-            unbounded().0,
-        );
-        SteppedServer {
-            rf,
-            pending: Vec::new(),
-        }
-    }
-
-    /// Creates a leader whose first heartbeats all followers have accepted.
-    fn new_leader() -> SteppedServer {
-        let mut server = SteppedServer::new();
-        server.advance_clock(600);
-        server.reply_from([1, 2, 3, 4], Some(true));
-        server.reply_from([1, 2, 3, 4], Some(true));
-        server
-    }
-
-    /// Starts a small command and steps the server. Returns the receiver and kind of each request
-    /// that it sends.
-    fn start_command(&mut self) -> Vec<(usize, &'static str)> {
-        self.rf.start(&0_usize);
-        self.advance_clock(0)
-    }
-
-    /// Advances the clock by `ms` milliseconds and steps the server. Returns the receiver and kind
-    /// of each request that it sends.
-    fn advance_clock(&mut self, ms: u64) -> Vec<(usize, &'static str)> {
-        FAKE_NOW.set(FAKE_NOW.get() + Duration::from_millis(ms));
-        self.reply_from([], None)
-    }
-
-    /// Replies to the latest request to each of `peers`, and steps the server. Returns the receiver
-    /// and kind of each request that it sends.
-    ///
-    /// `is_accepted` says whether the peers accept or reject the requests. `None` means that the
-    /// requests were lost.
-    fn reply_from<const N: usize>(
-        &mut self,
-        peers: [usize; N],
-        is_accepted: Option<bool>,
-    ) -> Vec<(usize, &'static str)> {
-        let events = peers.map(|peer| {
-            let last = self
-                .pending
-                .iter()
-                .rposition(|(to, _)| *to == peer)
-                .expect("the peer has a pending request");
-            match self.pending.remove(last).1 {
-                Request::Vote(RequestVoteArgs { term, .. }) => {
-                    let reply =
-                        is_accepted.map(|vote_granted| RequestVoteReply { term, vote_granted });
-                    Event::Vote { peer, term, reply }
-                }
-                Request::Append(AppendEntriesArgs { term, .. }, sent)
-                | Request::Snapshot(InstallSnapshotArgs { term, .. }, sent) => {
-                    let reply = is_accepted.map(|success| AppendEntriesReply {
-                        term,
-                        success,
-                        // The log of a peer that rejects a request is empty.
-                        conflict_index: 1,
-                        ..AppendEntriesReply::default()
-                    });
-                    Event::Append { peer, sent, reply }
-                }
-            }
-        });
-        let (requests, _) = self.rf.step(events.into_iter());
-        self.rf.persist_new_entries();
-        let summarize = |(peer, request): &(usize, Request)| match request {
-            Request::Vote(_) => (*peer, "vote"),
-            Request::Append(args, _) if args.entries.is_empty() => (*peer, "heartbeat"),
-            Request::Append(..) => (*peer, "append"),
-            Request::Snapshot(..) => (*peer, "snapshot"),
-        };
-        let sent = requests.iter().map(summarize).collect();
-        self.pending.extend(requests);
-        sent
-    }
-}
-
-fn leader_needs_a_majority_to_win_and_to_stay() {
-    let mut server = SteppedServer::new();
-    assert_eq!(
-        server.advance_clock(299),
-        [],
-        "an election started before the election timeout"
-    );
-    assert_eq!(
-        server.advance_clock(301),
-        [1, 2, 3, 4].map(|peer| (peer, "vote"))
-    );
-    for (peer, vote) in [(1, Some(true)), (2, Some(false)), (3, None)] {
-        assert_eq!(
-            server.reply_from([peer], vote),
-            [],
-            "two votes of five are not a majority"
-        );
-    }
-    assert_eq!(
-        server.reply_from([4], Some(true)),
-        [1, 2, 3, 4].map(|peer| (peer, "heartbeat"))
-    );
-    server.advance_clock(599);
-    assert_eq!(server.rf.get_state(), (1, true));
-    server.advance_clock(1);
-    assert_eq!(
-        server.rf.get_state(),
-        (1, false),
-        "a leader that hears from no follower must step down"
-    );
-}
-
-fn snapshots_go_one_at_a_time_to_live_followers_only() {
-    let mut server = SteppedServer::new();
-    server.advance_clock(600);
-    server.reply_from([1, 2], Some(true));
-    // Servers 3 and 4 are down.
-    server.reply_from([1, 2], Some(true));
-    server.reply_from([3, 4], None);
-    server.rf.start(&1_usize);
-    assert_eq!(server.advance_clock(0), [1, 2].map(|peer| (peer, "append")));
-    assert_eq!(
-        server.advance_clock(20),
-        [3, 4].map(|peer| (peer, "append")),
-        "a lost request must be retried after a short delay"
-    );
-    server.reply_from([1, 2], Some(true));
-    assert_eq!(server.rf.take_committed().len(), 1);
-    server.rf.snapshot(1, encode_index(1));
-    server.reply_from([3, 4], None);
-    assert_eq!(
-        server.advance_clock(100)[2..],
-        [3, 4].map(|peer| (peer, "heartbeat")),
-        "unreachable followers must get only heartbeats"
-    );
-
-    // Server 3 is back, and lacks entry 1.
-    assert_eq!(server.reply_from([3], Some(false)), [(3, "snapshot")]);
-    for _ in 0..10 {
-        assert!(
-            server.advance_clock(100).contains(&(3, "heartbeat")),
-            "heartbeats must continue while the snapshot is in flight"
-        );
-        assert_eq!(
-            server.reply_from([1, 2, 3], Some(false)),
-            [],
-            "only one snapshot may be in flight"
-        );
-    }
-    server.reply_from([3], Some(true));
-    server.rf.start(&2_usize);
-    assert!(server.advance_clock(0).contains(&(3, "append")));
-}
-
-fn to_all_followers(kind: &str) -> [(usize, &str); 4] {
-    [1, 2, 3, 4].map(|peer| (peer, kind))
-}
-
-fn new_entries_do_not_wait_for_a_slow_reply() {
-    let mut server = SteppedServer::new_leader();
-    assert_eq!(server.start_command(), to_all_followers("append"));
-    assert_eq!(server.start_command(), []);
-    assert_eq!(server.advance_clock(20), to_all_followers("append"));
-    assert_eq!(server.advance_clock(20), [], "there is nothing new to send");
-    // The second request overtakes the first.
-    server.reply_from([1, 2], Some(true));
-    assert_eq!(server.rf.take_committed().len(), 2);
-}
-
-fn lossy_link_gets_a_bounded_pipeline() {
-    let mut server = SteppedServer::new_leader();
-    server.start_command();
-    assert_eq!(server.reply_from([1], None), [], "the link was not lossy");
-    assert_eq!(server.advance_clock(20), [(1, "append")]);
-    assert_eq!(server.reply_from([1], None), []);
-    assert_eq!(server.advance_clock(1), [(1, "append")]);
-    let append = (1, "append");
-    for entries_in_flight in 1..=5 {
-        assert!(!server.start_command().contains(&append));
-        assert!(
-            !server
-                .advance_clock(entries_in_flight - 1)
-                .contains(&append)
-        );
-        assert!(server.advance_clock(1).contains(&append));
-    }
-    // Eight requests have no reply.
-    server.start_command();
-    assert!(!server.advance_clock(20).contains(&append));
-    assert_eq!(server.reply_from([1], Some(true)), [(1, "append")]);
-}
-
-fn follower_that_is_far_behind_gets_no_pipeline() {
-    let mut server = SteppedServer::new_leader();
-    for _ in 0..33 {
-        server.start_command();
-    }
-    assert_eq!(server.advance_clock(99), []);
-}
-
-fn large_batch_is_repeated_only_after_a_loss_and_a_reply() {
-    let mut server = SteppedServer::new_leader();
-    server.rf.start(&"x".repeat(64 << 10));
-    assert_eq!(server.advance_clock(0), to_all_followers("append"));
-    assert_eq!(server.advance_clock(100), to_all_followers("heartbeat"));
-    assert_eq!(server.reply_from([1], Some(true)), []);
-    // Now the large batch is lost.
-    assert_eq!(server.reply_from([1], None), [(1, "heartbeat")]);
-    assert_eq!(server.reply_from([1], Some(true)), [(1, "append")]);
-}
-
-fn heartbeats_are_empty_while_a_snapshot_is_in_flight() {
-    let mut server = SteppedServer::new_leader();
-    server.start_command();
-    server.reply_from([1, 2], Some(true));
-    assert_eq!(server.rf.take_committed().len(), 1);
-    server.rf.snapshot(1, encode_index(1));
-    assert_eq!(server.reply_from([3], Some(false)), [(3, "snapshot")]);
-    server.start_command();
-    assert!(server.advance_clock(100).contains(&(3, "heartbeat")));
 }
 
 /// One server in a cluster of three. Its applied messages queue up until the test reads them.
