@@ -5,8 +5,9 @@
 
 use std::fs;
 
-/// The messages are about an isolated server, too few RPCs, and writes without a leader.
-const REVIEW_REQUEST_COUNT: usize = 3;
+/// The messages are about an isolated server, too few RPCs, writes without a leader, and a service
+/// that runs on a single server.
+const REVIEW_REQUEST_COUNT: usize = 4;
 
 #[test]
 fn the_lab_3_tests_request_reviews_with_the_graders_marker() {
