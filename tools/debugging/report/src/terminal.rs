@@ -123,7 +123,7 @@ fn format_advice(
 ) -> String {
     let mut text = String::new();
     if history.needs_naming_hints {
-        text += "\nSome RPCs could not be read, so fewer bugs can be diagnosed. See \
+        text += "\nSome RPCs are partly unclear, so fewer bugs can be diagnosed. See \
                  docs/reference/diagnoses.md.";
         for gap in &analysis.gaps {
             text += "\n";

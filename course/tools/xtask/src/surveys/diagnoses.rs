@@ -77,6 +77,6 @@ pub(super) fn judge(context: &Context<'_>, mutant: &Solution, file_stem: &str) -
         verdict,
         is_expected: verdict.is_expected_for(mutant),
         diagnosis: diagnosis.unwrap_or_default().to_string(),
-        has_unreadable_rpcs: message.contains("\nSome RPCs could not be read"),
+        has_unreadable_rpcs: message.contains("\nSome RPCs are partly unclear"),
     })
 }

@@ -512,8 +512,7 @@ fn diagnose_future_term(rpc: &RaftRpc, entry_term: u64) -> Option<Diagnosis> {
     let server = rpc.from;
     let request = rpc.kind.name();
     let summary = format!(
-        "impossible entry. Server {server} sent {request} with two terms that contradict each \
-         other."
+        "impossible entry. Server {server} sent {request} with a term that is too old for its log."
     );
     let rule = "an entry has the term in which a leader received it (section 5.3)";
     let diagnosis = Diagnosis::new(summary, rule)

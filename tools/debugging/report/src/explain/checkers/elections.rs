@@ -367,10 +367,7 @@ pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option
             );
         return Some(diagnosis);
     }
-    Some(diagnosis.help(
-        "count the candidate's own vote, and send heartbeats as soon as it has a \
-                         majority",
-    ))
+    Some(diagnosis)
 }
 
 /// Returns, for each server, the terms in the RPCs that it sent or received.
