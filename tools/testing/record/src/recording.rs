@@ -4,7 +4,7 @@ use crate::clock::unique_timestamp;
 use crate::cluster_events::ClusterEvents;
 use crate::operations::Operations;
 use crate::rpcs::RecordedRpcs;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -16,12 +16,16 @@ thread_local! {
     /// What this thread has said about the failure that it is about to report. Several threads may
     /// be about to fail, and only the first is reported. The title is not set here.
     pub(crate) static FAILURE_DETAILS: RefCell<TestInfo> = RefCell::default();
+
+    /// Whether this thread is inside [`with_copy_of_rpcs`].
+    static USES_COPY_OF_RPCS: Cell<bool> = const { Cell::new(false) };
 }
 
 static TITLE: Mutex<String> = Mutex::new(String::new());
 static OPERATIONS: Mutex<Operations> = Mutex::new(Operations::new());
 static CLUSTER_EVENTS: Mutex<ClusterEvents> = Mutex::new(ClusterEvents::new());
 static RPCS: Mutex<RecordedRpcs> = Mutex::new(RecordedRpcs::new());
+static COPY_OF_RPCS: Mutex<RecordedRpcs> = Mutex::new(RecordedRpcs::new());
 
 /// A test's title, and the details that the test provided about its failure.
 #[derive(Clone, Default)]
@@ -56,9 +60,26 @@ pub fn with_cluster_events<T>(f: impl FnOnce(&mut ClusterEvents) -> T) -> T {
 /// simulation is off during the call.
 pub fn with_rpcs<T>(f: impl FnOnce(&mut RecordedRpcs, Duration) -> T) -> T {
     sim::unsimulated(|| {
-        let mut rpcs = lock(&RPCS);
+        let mut rpcs = match USES_COPY_OF_RPCS.get() {
+            true => lock(&COPY_OF_RPCS),
+            false => lock(&RPCS),
+        };
         f(&mut rpcs, unique_timestamp())
     })
+}
+
+/// Calls `f`, during which [`with_rpcs`] gives this thread a copy of the RPCs recorded so far. Only
+/// one thread may call this.
+///
+/// This lets a test be analyzed while it runs. The analysis refers to RPCs by their positions,
+/// which shift in the original whenever it discards some.
+pub fn with_copy_of_rpcs<T>(f: impl FnOnce() -> T) -> T {
+    *lock(&COPY_OF_RPCS) = lock(&RPCS).clone();
+    USES_COPY_OF_RPCS.set(true);
+    let result = f();
+    USES_COPY_OF_RPCS.set(false);
+    *lock(&COPY_OF_RPCS) = RecordedRpcs::new();
+    result
 }
 
 /// Starts recording the events that a failure report needs. Until this is called, only the last few

@@ -5,17 +5,13 @@ use report::{Analysis, Recording};
 
 /// Returns the trace of the operation with this ID, unless the recording cannot give one yet.
 pub(super) fn format_trace(operation: u64) -> Option<String> {
-    // The analysis refers to RPCs by their positions, which shift when others are discarded. It
-    // also stops the thinning of a flood, whose cause the test's failure would then lack.
-    let has_all_rpcs = || record::with_rpcs(|rpcs, _| rpcs.dropped() + rpcs.omitted_repeats() == 0);
-    if !has_all_rpcs() {
-        return None;
-    }
-    let recording = Recording::capture(record::elapsed(), Some(Focus::Operation(operation)));
-    let analysis = Analysis::new(&recording);
-    let mut history = report::event_history_of_diagnosed(&analysis, false);
-    history.hide_events();
-    let text = report::format_event_history(&analysis, &history, None);
-    let text = text.trim_matches('\n');
-    (!text.is_empty() && has_all_rpcs()).then(|| text.to_string())
+    record::with_copy_of_rpcs(|| {
+        let recording = Recording::capture(record::elapsed(), Some(Focus::Operation(operation)));
+        let analysis = Analysis::new(&recording);
+        let mut history = report::event_history_of_diagnosed(&analysis, false);
+        history.hide_events();
+        let text = report::format_event_history(&analysis, &history, None);
+        let text = text.trim_matches('\n');
+        (!text.is_empty()).then(|| text.to_string())
+    })
 }
