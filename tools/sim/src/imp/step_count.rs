@@ -32,10 +32,13 @@ pub(super) struct StepCount {
     /// The weight of each thread's steps after the total reached half of the limit.
     by_thread: BTreeMap<usize, u64>,
     heap_bytes: usize,
+    /// The virtual time at which the count started, in nanoseconds since the start of the run.
+    pub(super) start_time: u64,
 }
 
 impl StepCount {
-    pub(super) fn reset(&mut self) {
+    pub(super) fn reset(&mut self, time: u64) {
+        self.start_time = time;
         self.total = 0;
         self.by_thread.clear();
     }
@@ -52,14 +55,13 @@ impl StepCount {
         self.total > MAX_WEIGHT
     }
 
-    /// Returns the IDs of the busy threads, with the busiest first, and resets the count.
-    pub(super) fn take_busy_threads(&mut self) -> Vec<usize> {
-        let weights = std::mem::take(&mut self.by_thread);
+    /// Returns the IDs of the busy threads, with the busiest first.
+    pub(super) fn busy_threads(&self) -> Vec<usize> {
+        let weights = &self.by_thread;
         let highest = weights.values().copied().max().unwrap_or(0);
         let mut ids = Vec::from_iter(weights.keys().copied());
         ids.retain(|id| weights[id] * BUSY_THREAD_RATIO > highest);
         ids.sort_by_key(|id| Reverse(weights[id]));
-        self.reset();
         ids
     }
 }
@@ -76,6 +78,6 @@ mod tests {
             count.add(2, WAKEUP_WEIGHT, heap_bytes);
             heap_bytes += 1 << 20;
         }
-        assert_eq!(count.take_busy_threads(), [2]);
+        assert_eq!(count.busy_threads(), [2]);
     }
 }

@@ -5,6 +5,7 @@ use crate::imp::arena;
 use crate::imp::step_count::WAKEUP_WEIGHT;
 use crate::imp::thread::{Thread, is_simulated, unsimulated};
 use std::sync::OnceLock;
+use std::time::Duration;
 
 static STEP_LIMIT_HOOK: OnceLock<fn(&[usize])> = OnceLock::new();
 
@@ -20,8 +21,17 @@ pub fn set_step_limit_hook(hook: fn(&[usize])) {
 /// Restarts the count of steps (see [`set_step_limit_hook`]). This does not affect the run.
 pub fn note_progress() {
     if is_simulated() {
-        with_simulation(|sim| sim.step_count.reset());
+        with_simulation(|sim| sim.step_count.reset(sim.clock.elapsed()));
     }
+}
+
+/// Returns the virtual time since the count of steps last started (see [`set_step_limit_hook`]), or
+/// zero on a thread that is not simulated.
+pub fn time_without_progress() -> Duration {
+    if !is_simulated() {
+        return Duration::ZERO;
+    }
+    with_simulation(|sim| Duration::from_nanos(sim.clock.elapsed() - sim.step_count.start_time))
 }
 
 /// Returns how much work the simulated threads have done, or 0 on any other thread. The unit is the
@@ -45,10 +55,11 @@ pub(super) fn count_step(me: &Thread, weight: u64) {
     });
     if has_reached_limit {
         unsimulated(|| {
-            let busy_threads = with_simulation(|sim| sim.step_count.take_busy_threads());
+            let busy_threads = with_simulation(|sim| sim.step_count.busy_threads());
             if let Some(hook) = STEP_LIMIT_HOOK.get() {
                 hook(&busy_threads);
             }
+            with_simulation(|sim| sim.step_count.reset(sim.clock.elapsed()));
         });
     }
 }

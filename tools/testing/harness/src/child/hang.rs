@@ -27,7 +27,6 @@ use record::Invocation;
 use report::{Diagnosis, Failure, FailureKind};
 use std::collections::BTreeSet;
 use std::time::Duration;
-use storm::STORM_PERIOD;
 use thread_dump::{AwaitedServer, ThreadDump};
 use wait_graph::WaitGraph;
 
@@ -83,7 +82,7 @@ pub(super) fn is_idle_since(time: Duration) -> bool {
 
 /// Describes a storm between servers. A clerk may retry at any rate, and its trace shows that.
 fn describe_storm(since: Duration) -> Option<String> {
-    let storm = Storm::find(since, STORM_PERIOD).filter(Storm::is_of_server)?;
+    let storm = Storm::find(since).filter(Storm::is_of_server)?;
     Some(storm.format())
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 const MIN_REQUESTS: usize = 100;
 
 /// They are sent within this time, in which the tests allow about ten heartbeats.
-pub(super) const STORM_PERIOD: Duration = Duration::from_secs(1);
+const STORM_PERIOD: Duration = Duration::from_secs(1);
 
 /// How many of the newest RPCs are read. No RPC can be sent meanwhile.
 const MAX_READ_RPCS: usize = 10_000;
@@ -22,7 +22,7 @@ pub(in crate::child) struct Storm {
     sender: Sender,
     method: String,
     /// The requests per second, to all servers.
-    rate: usize,
+    pub(in crate::child) rate: usize,
     /// Quotes a recent request and its reply.
     example: String,
     /// The line that sent that request. Only a simulation records it.
@@ -30,17 +30,17 @@ pub(in crate::child) struct Storm {
 }
 
 impl Storm {
-    /// Looks for a storm in the last `period` of the recorded RPCs, but not before `since`.
-    pub(in crate::child) fn find(since: Duration, period: Duration) -> Option<Storm> {
-        let (mut storm, id) = record::with_rpcs(|rpcs, _| Storm::find_in(rpcs, since, period))?;
+    /// Looks for a storm in the last second of the recorded RPCs, but not before `since`.
+    pub(in crate::child) fn find(since: Duration) -> Option<Storm> {
+        let (mut storm, id) = record::with_rpcs(|rpcs, _| Storm::find_in(rpcs, since))?;
         storm.place = record::request_call_site(id).and_then(|site| describe_call_site(site, 1));
         Some(storm)
     }
 
     /// Also returns the ID of the quoted request.
-    fn find_in(rpcs: &RecordedRpcs, since: Duration, period: Duration) -> Option<(Storm, u64)> {
+    fn find_in(rpcs: &RecordedRpcs, since: Duration) -> Option<(Storm, u64)> {
         let newest = rpcs.iter().next_back()?;
-        let since = since.max(newest.sent().saturating_sub(period));
+        let since = since.max(newest.sent().saturating_sub(STORM_PERIOD));
         let latest = rpcs.iter().rev().take(MAX_READ_RPCS);
         let recent = Vec::from_iter(latest.take_while(|rpc| rpc.sent() >= since));
         let oldest = recent.last()?;
@@ -164,7 +164,7 @@ mod tests {
                 rpcs.record_progress(at, id, Step::Ends(false));
             }
         }
-        let found = Storm::find_in(&rpcs, Duration::from_secs(since_secs), STORM_PERIOD);
+        let found = Storm::find_in(&rpcs, Duration::from_secs(since_secs));
         found.map(|(storm, _)| storm.rate)
     }
 

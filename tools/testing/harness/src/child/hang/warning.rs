@@ -3,7 +3,7 @@
 use super::live_threads::LiveThreads;
 use super::operation_trace::format_trace;
 use super::pending_rpc::format_pending_rpcs;
-use super::storm::{STORM_PERIOD, Storm};
+use super::storm::Storm;
 use super::thread_dump::ThreadDump;
 use super::{MIN_STUCK_TIME, list_threads, oldest_clerk_call};
 use crate::child::{ipc, thread_list};
@@ -84,7 +84,7 @@ pub(in crate::child) fn print_requests(print: impl FnOnce(&str) -> bool) {
     let oldest = record::with_operations(|operations| operations.oldest_pending());
     let trace = oldest_clerk_call().and(oldest).and_then(format_trace);
     let since = record::elapsed().saturating_sub(MIN_STUCK_TIME);
-    let storm = Storm::find(since, STORM_PERIOD);
+    let storm = Storm::find(since);
     let storm = storm.filter(|storm| storm.is_of_server() || trace.is_none());
     let parts = storm.map(|storm| storm.format()).into_iter();
     let text: String = parts.chain(trace.clone()).map(|part| part + "\n").collect();
