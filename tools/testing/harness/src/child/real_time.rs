@@ -8,8 +8,8 @@ use super::{
 use crate::protocol::RunRequest;
 use crate::test::Test;
 use crate::thread_limit::max_pool_threads;
-use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::time::Duration;
+use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::time::{Duration, Instant};
 
 /// How often the threads are counted if `LAB_PEAK_THREADS` is set.
 const THREAD_SAMPLE_INTERVAL: Duration = Duration::from_millis(5);
@@ -46,17 +46,8 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
         })
         .unwrap_or_else(|error| watchdog::fail_with_spawn_error(&error));
 
-    let counts_threads = request.options.counts_threads;
-    let interval = if counts_threads {
-        THREAD_SAMPLE_INTERVAL
-    } else {
-        watchdog::POLL_INTERVAL
-    };
     let mut stuck_calls = StuckCallMonitor::default();
-    while done.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
-        if counts_threads {
-            thread_peak::sample_kernel_threads();
-        }
+    while wait_for_next_poll(&done, request.options.counts_threads) {
         watchdog::poll_watchdog(limit);
         if let Some(headline) = stuck_warning::check_for_interrupt() {
             watchdog::fail_after_interrupt(&headline);
@@ -71,4 +62,44 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     let leak_warning = watchdog::check_for_leaked_threads(&baseline);
     final_check::run();
     leak_warning
+}
+
+/// Waits until the watchdog's next poll is due, and returns false if the test ends first.
+///
+/// Counting threads must not make the polls more frequent. Each poll runs the deadlock detector of
+/// parking_lot 0.12, which can read freed memory if the number of threads grows during its scan.
+fn wait_for_next_poll(done: &Receiver<()>, counts_threads: bool) -> bool {
+    let next_poll = Instant::now() + watchdog::POLL_INTERVAL;
+    let interval = if counts_threads {
+        THREAD_SAMPLE_INTERVAL
+    } else {
+        watchdog::POLL_INTERVAL
+    };
+    while done.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+        if counts_threads {
+            thread_peak::sample_kernel_threads();
+        }
+        if Instant::now() >= next_poll {
+            return true;
+        }
+    }
+    false
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[cfg_attr(any(as_macos, not(target_os = "linux")), ignore = "needs Linux")]
+    fn counting_threads_does_not_make_polls_more_frequent() {
+        let (done_sender, done) = channel();
+        let start = Instant::now();
+        assert!(wait_for_next_poll(&done, true));
+        assert!(start.elapsed() >= watchdog::POLL_INTERVAL);
+        assert!(thread_peak::thread_stats().peak > 0);
+
+        done_sender.send(()).unwrap();
+        assert!(!wait_for_next_poll(&done, true));
+    }
 }
