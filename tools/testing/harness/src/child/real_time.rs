@@ -52,7 +52,9 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
         if let Some(headline) = stuck_warning::check_for_interrupt() {
             watchdog::fail_after_interrupt(&headline);
         }
-        stuck_calls.poll();
+        if let Some(call) = stuck_calls.poll() {
+            stuck_calls.warn(call);
+        }
     }
     watchdog::poll_watchdog(limit);
     if test_thread.join().is_err() {

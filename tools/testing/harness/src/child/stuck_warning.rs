@@ -35,17 +35,19 @@ pub(super) struct StuckCallMonitor {
 }
 
 impl StuckCallMonitor {
-    /// Starts to print the warning if a call is stuck, unless that has happened already.
-    pub(super) fn poll(&mut self) {
-        if !self.has_warned
-            && let Some(call) = self.advance_to(record::elapsed()).and_then(find_stuck_call)
-        {
-            // If no thread can be started, the next poll tries again.
-            let thread = std::thread::Builder::new()
-                .name(WARNING_THREAD_NAME.to_string())
-                .spawn(move || print_warning(&call));
-            self.has_warned = thread.is_ok();
-        }
+    /// Names a call that is stuck, unless the warning has been started already.
+    pub(super) fn poll(&mut self) -> Option<String> {
+        let cutoff = self.advance_to(record::elapsed())?;
+        find_stuck_call(cutoff).filter(|_| !self.has_warned)
+    }
+
+    /// Starts to print the warning about `call`.
+    pub(super) fn warn(&mut self, call: String) {
+        // If no thread can be started, the next poll names the call again.
+        let thread = std::thread::Builder::new()
+            .name(WARNING_THREAD_NAME.to_string())
+            .spawn(move || print_warning(&call));
+        self.has_warned = thread.is_ok();
     }
 
     /// Records a poll, and returns the time by which a call must have begun to count as stuck.
