@@ -42,6 +42,12 @@ pub(super) const PROBE_LOCK_COUNT: usize = 7;
 /// two numbers must differ, so that the length field can be distinguished from the capacity field.
 const PROBE_VEC_CAPACITY: usize = 8;
 
+/// Returns whether the simulator has found out how to tell which thread holds a parking_lot lock.
+/// Otherwise [`lock_cycle`](crate::lock_cycle) is always empty.
+pub fn knows_lock_holders() -> bool {
+    PARKING_LOT_TLS_OFFSETS.get().is_some()
+}
+
 /// Reads the word at `offset` from the thread pointer of `thread`.
 ///
 /// # Safety

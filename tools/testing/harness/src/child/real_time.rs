@@ -3,7 +3,8 @@
 use super::stuck_warning::{self, StuckCallMonitor};
 use super::thread_leaks::BaselineThreads;
 use super::{
-    current_thread, final_check, logger, service_observer, state_poller, thread_peak, watchdog,
+    current_thread, deadlock, final_check, logger, service_observer, state_poller, thread_peak,
+    watchdog,
 };
 use crate::protocol::RunRequest;
 use crate::test::Test;
@@ -52,7 +53,13 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
         if let Some(headline) = stuck_warning::check_for_interrupt() {
             watchdog::fail_after_interrupt(&headline);
         }
-        if let Some(call) = stuck_calls.poll() {
+        let stuck_call = stuck_calls.poll();
+        if (stuck_call.is_some() || record::unresponsive_server().is_some())
+            && let Some(deadlock) = deadlock::find_with_detector()
+        {
+            watchdog::fail_with_deadlock(deadlock);
+        }
+        if let Some(call) = stuck_call {
             stuck_calls.warn(call);
         }
     }
@@ -67,9 +74,6 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
 }
 
 /// Waits until the watchdog's next poll is due, and returns false if the test ends first.
-///
-/// Counting threads must not make the polls more frequent. Each poll runs the deadlock detector of
-/// parking_lot 0.12, which can read freed memory if the number of threads grows during its scan.
 fn wait_for_next_poll(done: &Receiver<()>, counts_threads: bool) -> bool {
     let next_poll = Instant::now() + watchdog::POLL_INTERVAL;
     let interval = if counts_threads {

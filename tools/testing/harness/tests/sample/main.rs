@@ -6,6 +6,7 @@
 mod endless_analysis;
 mod executed_code;
 mod final_checks;
+mod lock_cycles;
 mod many_runs;
 mod out_of_scope;
 mod slow;
@@ -19,6 +20,7 @@ use final_checks::{final_check_aborts, final_check_fails, final_check_hangs, fin
 use harness::record::{self, Counterexample, OpKind};
 use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
+use lock_cycles::{blocks_a_clerk, blocks_get_state, survives_a_lock_cycle};
 use many_runs::{
     never_checks_its_rule, panics_in_a_slow_kill, partner_signals, partner_waits, prints_megabytes,
     warns_with_some_seeds,
@@ -65,7 +67,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 87] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 90] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -82,6 +84,7 @@ const SAMPLE_TESTS: [harness::Test; 87] = sample_tests! {
     prints_its_addresses fails_only_if_graded
     final_check_fails final_check_panics final_check_aborts final_check_hangs
     locks_in_a_cycle locks_twice_with_a_bystander
+    blocks_get_state blocks_a_clerk survives_a_lock_cycle
     loops_through_a_channel loops_and_fills_memory stays_busy_with_progress analyzes_slowly
     keeps_idle_workers calls_a_locked_server_between_entries panics_in_a_call_to_a_server
     panics_after_a_wakeup panics_later_in_each_run fails_late_and_replays_slowly
