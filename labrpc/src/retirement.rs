@@ -1,24 +1,29 @@
-//! Decides which calls of a crashed server fail early.
+//! Decides which calls of a crashed server fail early. No running server can observe these calls.
 //!
-//! If `kill` is empty, a crashed leader keeps sending heartbeats. With long delays, each takes up
-//! to 7 s to fail, and a solution with a thread for each RPC would need thousands of threads. No
-//! running server can observe these calls, so they may fail within 100 ms instead.
+//! A call that fails early frees its thread. If `kill` is empty, a crashed leader keeps sending
+//! heartbeats, and with 7 s for each, a solution could need thousands of threads. But a retry that
+//! fails early only makes its loop spin. So each task or thread has an allowance of calls:
 //!
-//! A retry must not fail early, because that frees no thread and only makes its loop run faster:
+//! | The network | Allowance | Such a call fails | Any other call fails |
+//! | --- | --- | --- | --- |
+//! | is running | 1 | within 100 ms | as in Go |
+//! | has shut down | 200, so that bounded retries end | at once | within 100 ms |
 //!
-//! | Call through a retired endpoint | Fails |
-//! | --- | --- |
-//! | The first of a task or a thread | early |
-//! | A later one of the same task or thread | as in Go |
-//! | A first one beyond the rate limit, which retries on new threads can reach | as in Go |
+//! A loop may also retry on a new thread each time, so an endpoint limits the rate of first calls.
 
 use crate::runtime;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// On average, one call through an endpoint may fail early in this time. It is shorter than any
-/// heartbeat interval that the tests allow.
+/// How many calls of a task may fail early while the network is running.
+pub(crate) const CALL_ALLOWANCE: usize = 1;
+
+/// How many calls of a task may fail early once the network has shut down.
+pub(crate) const CALL_ALLOWANCE_AFTER_CLEANUP: usize = 200;
+
+/// On average, one first call through an endpoint may fail early in this time. It is shorter than
+/// any heartbeat interval that the tests allow.
 const EARLY_FAILURE_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long an endpoint keeps its unused early failures. A busy machine delays the threads of
@@ -56,9 +61,14 @@ impl Retirement {
     }
 
     /// Records a call of the current task, and returns whether it fails early.
-    pub(crate) fn claim_early_failure(&self) -> bool {
-        if !self.is_retired() || runtime::HAS_CALLED_AFTER_CRASH.replace(true) {
+    pub(crate) fn claim_early_failure(&self, allowance: usize) -> bool {
+        if !self.is_retired() {
             return false;
+        }
+        let earlier_calls = runtime::CALLS_AFTER_CRASH.get();
+        runtime::CALLS_AFTER_CRASH.set(earlier_calls + 1);
+        if earlier_calls > 0 {
+            return earlier_calls < allowance;
         }
         let now = Instant::now();
         let mut refilled_at = self.refilled_at.lock();
