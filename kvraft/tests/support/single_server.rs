@@ -5,9 +5,9 @@
 //! cannot have damaged, and it needs two facts:
 //!
 //! 1. A server that is cut off from all others acknowledges a write and returns it.
-//! 2. The other servers cannot replace that server. Either they answer without a write that was
-//!    acknowledged long before, or they do not answer and that server serves whether or not it
-//!    leads.
+//! 2. The other servers cannot replace that server. Either they answer without any of several
+//!    writes that were acknowledged long before, or they do not answer and that server serves
+//!    whether or not it leads.
 //!
 //! | Solution | Fact 1 | Fact 2 |
 //! | --- | --- | --- |
@@ -23,16 +23,20 @@ use crate::config::{Client, Config, make_config};
 use crossbeam_channel::unbounded;
 use std::sync::Arc;
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const SERVER_COUNT: usize = 5;
 
 /// The key and the values look like those of the tests, so a submission cannot special-case them.
 const KEY: &str = "0";
 
-/// How long a server that is cut off gets for a write and a get. Most solutions never answer, so
-/// they wait this long after each test.
-const LONE_SERVER_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a server that is cut off gets for a write and a get, if ordinary writes take no time.
+/// Most solutions never answer, so they wait about this long after each test.
+const MIN_LONE_SERVER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How many writes the other servers must all lack. A leader that replies before it commits can
+/// lose one whenever it is deposed, so a single lost write proves nothing.
+const LOST_WRITE_COUNT: usize = 4;
 
 /// The time in which connected servers learn of each other's entries and terms.
 const SYNC_TIME: Duration = Duration::from_secs(1);
@@ -62,18 +66,28 @@ pub fn check_replication(maxraftstate: Option<usize>) -> Result<(), String> {
 
 /// Returns whether some server keeps serving when all servers are cut off from each other.
 fn has_lone_server(cfg: &Arc<Config>) -> bool {
-    // The first write lets the clerk find the server to use.
-    let Some((client, _)) = append_new_value(cfg) else {
+    // The first write waits for an election, and lets the clerk find the server to use.
+    let Some((client, _)) = append_new_value(cfg.make_client(&cfg.all())) else {
         return false;
     };
+    let start_time = Instant::now();
+    let Some((client, _)) = append_new_value(client) else {
+        return false;
+    };
+    // Each of the two operations may take twice as long as that write.
+    let timeout = FAILOVER_TIMEOUT.min(MIN_LONE_SERVER_TIMEOUT + 4 * start_time.elapsed());
     cut_all_links(cfg);
-    run_client(client, LONE_SERVER_TIMEOUT, appends_and_reads_back) == Some(true)
+    run_client(client, timeout, appends_and_reads_back) == Some(true)
 }
 
 /// Returns a server that serves alone and that the others cannot replace, with a line of evidence.
 fn find_irreplaceable_server(cfg: &Arc<Config>) -> Option<(usize, String)> {
-    let (_, value) = append_new_value(cfg)?;
-    sleep(SYNC_TIME);
+    let mut values = Vec::new();
+    for _ in 0..LOST_WRITE_COUNT {
+        let (_, value) = append_new_value(cfg.make_client(&cfg.all()))?;
+        values.push(value);
+        sleep(SYNC_TIME);
+    }
     cut_all_links(cfg);
     let server = find_lone_server(cfg, &cfg.all())?;
 
@@ -81,8 +95,10 @@ fn find_irreplaceable_server(cfg: &Arc<Config>) -> Option<(usize, String)> {
     cfg.partition(&others, &[server]);
     let get = |mut client: Client| client.get(KEY);
     let evidence = match run_client(cfg.make_client(&others), FAILOVER_TIMEOUT, get) {
-        Some(got) if got.contains(&value) => return None,
-        Some(_) => format!("servers {others:?} lacked a write from before they were cut off"),
+        Some(got) if values.iter().any(|value| got.contains(value)) => return None,
+        Some(_) => format!(
+            "servers {others:?} lacked all {LOST_WRITE_COUNT} writes from before they were cut off"
+        ),
         None => {
             // If the others have elected a leader, this ends the server's own leadership.
             cfg.connect_all();
@@ -113,17 +129,13 @@ fn find_lone_server(cfg: &Arc<Config>, servers: &[usize]) -> Option<usize> {
     receiver.recv_timeout(FAILOVER_TIMEOUT).ok()
 }
 
-/// Appends a value from a new client that can reach every server, and returns both.
-fn append_new_value(cfg: &Arc<Config>) -> Option<(Client, String)> {
-    run_client(
-        cfg.make_client(&cfg.all()),
-        FAILOVER_TIMEOUT,
-        |mut client| {
-            let value = new_value();
-            client.append(KEY, &value);
-            (client, value)
-        },
-    )
+/// Appends a new value, and returns it with the client.
+fn append_new_value(client: Client) -> Option<(Client, String)> {
+    run_client(client, FAILOVER_TIMEOUT, |mut client| {
+        let value = new_value();
+        client.append(KEY, &value);
+        (client, value)
+    })
 }
 
 fn appends_and_reads_back(mut client: Client) -> bool {
