@@ -2,15 +2,16 @@
 //!
 //! On the usual network, a server that misses the term in one message learns it from the next, so
 //! these mistakes go unnoticed. These tests use links that work in one direction. If only the link
-//! from A to B is enabled, then A can call B and get its replies, but B cannot call A.
+//! from A to B is enabled, then A can call B and get its replies, but B cannot call A. A Raft that
+//! answers with requests of its own gets no answers on such a link, so the tests then only warn.
 
 use super::{
-    count_requests_sent, poll_until_some, set_latency, wait_for_stable_leader, warn_of_missed_setup,
+    ANSWERS_IN_REPLIES, answers_in_replies, count_requests_sent, poll_until_some, set_latency,
+    wait_for_stable_leader, warn_of_missed_setup,
 };
 use crate::RAFT_ELECTION_TIMEOUT;
 use crate::config::{Config, make_config};
 use harness::record;
-use std::sync::Arc;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -29,20 +30,19 @@ const HEAD_START_ELECTIONS: usize = 10;
 /// A correct leader may step down by itself while it is isolated. The test then only warns.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_leader_learns_term_extra() {
-    const MAX_ROUNDS: usize = 5;
-    let cfg = make_three_servers();
-    cfg.begin("Test (extra): a leader learns a newer term from a reply");
-
-    let mut was_set_up = false;
-    for _ in 0..MAX_ROUNDS {
-        was_set_up |= let_old_leader_call_follower(&cfg).is_some();
-        cfg.cluster.heal();
-    }
-    if !was_set_up {
-        warn_of_missed_setup("an isolated leader that stays in office, and gets replies afterward");
-    }
-
-    cfg.end();
+    const ROUND_COUNT: usize = 5;
+    run_one_way_test(
+        "Test (extra): a leader learns a newer term from a reply",
+        |cfg| {
+            let mut outcome = None;
+            for _ in 0..ROUND_COUNT {
+                outcome = let_old_leader_call_follower(cfg).or(outcome);
+                cfg.cluster.heal();
+            }
+            outcome
+        },
+        "an isolated leader that stays in office, and gets replies afterward",
+    );
 }
 
 /// Runs one round of [`test_leader_learns_term_extra`]. Returns `None` if it proves nothing.
@@ -62,15 +62,16 @@ fn let_old_leader_call_follower(cfg: &Config) -> Option<()> {
 
     // Without requests from the new leader, the follower has only the old one to answer.
     cfg.disconnect(new_leader);
-    let link = OneWayLink::enable(cfg, old_leader, follower);
+    enable_one_way_link(cfg, old_leader, follower);
+    let sent_before = cfg.cluster.server_request_count(old_leader, follower);
     let stepped_down = poll_until_some(3 * RAFT_ELECTION_TIMEOUT, || {
         (!is_in_office()).then_some(())
     });
     if stepped_down.is_some() {
         return Some(());
     }
-    let request_count = link.count_requests();
-    if request_count < MIN_REQUESTS || link.may_be_answered_by_requests() {
+    let request_count = cfg.cluster.server_request_count(old_leader, follower) - sent_before;
+    if request_count < MIN_REQUESTS {
         return None;
     }
     record::focus_on_server(old_leader);
@@ -94,14 +95,11 @@ fn let_old_leader_call_follower(cfg: &Config) -> Option<()> {
 /// Pre-Vote, an isolated server stays in its term, so the test only warns.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_candidate_learns_term_extra() {
-    let cfg = make_three_servers();
-    cfg.begin("Test (extra): a candidate learns a newer term from a reply");
-
-    if let_candidate_call_later_voter(&cfg).is_none() {
-        warn_of_missed_setup("isolated servers that start new terms, and get replies afterward");
-    }
-
-    cfg.end();
+    run_one_way_test(
+        "Test (extra): a candidate learns a newer term from a reply",
+        let_candidate_call_later_voter,
+        "isolated servers that start new terms, and get replies afterward",
+    );
 }
 
 /// The scenario of [`test_candidate_learns_term_extra`]. Returns `None` if it proves nothing.
@@ -111,7 +109,8 @@ fn let_candidate_call_later_voter(cfg: &Config) -> Option<()> {
     give_head_start(cfg, voter)?;
     let voter_term = cfg.term(voter);
 
-    let link = OneWayLink::enable(cfg, candidate, voter);
+    enable_one_way_link(cfg, candidate, voter);
+    let sent_before = cfg.cluster.server_request_count(candidate, voter);
     let mut term = cfg.term(candidate);
     for _ in 0..ELECTION_COUNT {
         term = wait_for_term_after(cfg, candidate, term)?;
@@ -119,8 +118,8 @@ fn let_candidate_call_later_voter(cfg: &Config) -> Option<()> {
             return Some(());
         }
     }
-    let request_count = link.count_requests();
-    if request_count < ELECTION_COUNT - 1 || link.may_be_answered_by_requests() {
+    let request_count = cfg.cluster.server_request_count(candidate, voter) - sent_before;
+    if request_count < ELECTION_COUNT - 1 {
         return None;
     }
     record::focus_on_server(candidate);
@@ -145,14 +144,11 @@ fn let_candidate_call_later_voter(cfg: &Config) -> Option<()> {
 /// With Pre-Vote, an isolated server stays in its term, so the test only warns.
 #[cfg_attr(rust_analyzer, test)]
 pub fn test_votes_for_older_terms_extra() {
-    let cfg = make_three_servers();
-    cfg.begin("Test (extra): a candidate of an older term gets no vote");
-
-    if send_voter_stale_requests(&cfg).is_none() {
-        warn_of_missed_setup("isolated servers that start new terms, and learn terms from replies");
-    }
-
-    cfg.end();
+    run_one_way_test(
+        "Test (extra): a candidate of an older term gets no vote",
+        send_voter_stale_requests,
+        "isolated servers that start new terms, and learn terms from replies",
+    );
 }
 
 /// The scenario of [`test_votes_for_older_terms_extra`]. Returns `None` if it proves nothing.
@@ -167,7 +163,7 @@ fn send_voter_stale_requests(cfg: &Config) -> Option<()> {
     if newer_term <= stale_term.max(cfg.term(voter) + 2) {
         return None;
     }
-    OneWayLink::enable(cfg, voter, ahead);
+    enable_one_way_link(cfg, voter, ahead);
     let term = wait_for_term_after(cfg, voter, newer_term - 1)?;
     cfg.disconnect(voter);
 
@@ -201,7 +197,7 @@ fn hold_back_requests(cfg: &Config, from: usize, to: usize) {
     const SENDING_TIME: Duration = Duration::from_secs(40);
     const SPEEDUP: u32 = 4;
     let start_time = Instant::now();
-    OneWayLink::enable(cfg, from, to);
+    enable_one_way_link(cfg, from, to);
     while let Some(time_left) = SENDING_TIME.checked_sub(start_time.elapsed()) {
         set_latency(cfg, Some(time_left + start_time.elapsed() / SPEEDUP));
         sleep(Duration::from_millis(10));
@@ -210,12 +206,18 @@ fn hold_back_requests(cfg: &Config, from: usize, to: usize) {
     set_latency(cfg, None);
 }
 
-/// Starts three servers on a network without long delays, so that a server that waits for each
-/// reply soon uses a link that has come back.
-fn make_three_servers() -> Arc<Config> {
+/// Runs `scenario` on three servers. It returns `None` if it could not set up `situation`.
+fn run_one_way_test(title: &str, scenario: fn(&Config) -> Option<()>, situation: &str) {
     let cfg = make_config(3, false);
+    // A server that waits for each reply must soon use a link that has come back.
     cfg.cluster.net.long_delays(false);
-    cfg
+    cfg.begin(title);
+    if !answers_in_replies(&cfg) {
+        warn_of_missed_setup(ANSWERS_IN_REPLIES);
+    } else if scenario(&cfg).is_none() {
+        warn_of_missed_setup(situation);
+    }
+    cfg.end();
 }
 
 /// Lets `server` start elections while the others are down, and then restarts them. All servers end
@@ -243,43 +245,8 @@ fn wait_for_term_after(cfg: &Config, server: usize, term: u64) -> Option<u64> {
     })
 }
 
-/// A link on which `caller` can call `receiver`, which cannot call it back.
-struct OneWayLink<'a> {
-    cfg: &'a Config,
-    caller: usize,
-    receiver: usize,
-    /// How many requests each server had sent to each server when the link was enabled.
-    earlier_counts: [[usize; 3]; 3],
-}
-
-impl OneWayLink<'_> {
-    fn enable(cfg: &Config, caller: usize, receiver: usize) -> OneWayLink<'_> {
-        let cluster = &cfg.cluster;
-        cluster.set_links(|from, to, is_linked| is_linked || (from, to) == (caller, receiver));
-        let count_from = |from| [0, 1, 2].map(|to| cluster.server_request_count(from, to));
-        OneWayLink {
-            cfg,
-            caller,
-            receiver,
-            earlier_counts: [0, 1, 2].map(count_from),
-        }
-    }
-
-    /// Returns how many requests the caller has sent on this link.
-    fn count_requests(&self) -> usize {
-        self.count_between(self.caller, self.receiver)
-    }
-
-    /// Whether the receiver may answer with RPCs of its own, as etcd does, which this link loses.
-    /// Otherwise it sends the caller only the requests for votes that the third server gets too.
-    fn may_be_answered_by_requests(&self) -> bool {
-        let third = 3 - self.caller - self.receiver;
-        let to_caller = self.count_between(self.receiver, self.caller);
-        let to_third = self.count_between(self.receiver, third);
-        to_caller > to_third
-    }
-
-    fn count_between(&self, from: usize, to: usize) -> usize {
-        self.cfg.cluster.server_request_count(from, to) - self.earlier_counts[from][to]
-    }
+/// Lets `caller` call `receiver`, which cannot call it back.
+fn enable_one_way_link(cfg: &Config, caller: usize, receiver: usize) {
+    cfg.cluster
+        .set_links(|from, to, is_linked| is_linked || (from, to) == (caller, receiver));
 }
