@@ -143,11 +143,13 @@ def limit_memory(target: Target) -> None:
 FATAL_FAULTS: dict[str, Callable[[Target], None]] = {
     "sigkill": send_signal(signal.SIGKILL),
     "sigterm": send_signal(signal.SIGTERM),
+    "crashes": send_signal(signal.SIGILL),
 }
 
 # A stage may not need what these faults take away, and a test has a handler for SIGABRT.
 SURVIVABLE_FAULTS: dict[str, Callable[[Target], None]] = {
     "sigabrt": send_signal(signal.SIGABRT),
+    "one-crash": send_signal(signal.SIGILL),
     "full-disk": fill_disk,
     "damaged-files": damage_files,
     "refused-fork": refuse_forks,

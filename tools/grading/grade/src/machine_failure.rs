@@ -14,7 +14,7 @@ const THREADS_EXHAUSTED_CAUSE: &str = "other processes were using up the thread 
 /// nested panic.
 const ABORT_MESSAGES: [&str; 3] = ["memory allocation of", "overflowed its stack", "panic"];
 
-/// The signals with which a damaged program crashes. Safe Rust does not cause them.
+/// The signals that safe Rust cannot cause. After a stack overflow, the runtime aborts instead.
 const CRASH_SIGNALS: [Signal; 3] = [Signal::SEGV, Signal::BUS, Signal::ILL];
 
 /// The messages with which labrpc and `std::thread::spawn` report that a thread could not start.
@@ -78,11 +78,19 @@ fn describe_external_exit_cause(status: ExitStatus, output: &str) -> Option<Stri
         None
     } else if signal == Signal::KILL.as_raw() {
         Some("the system was killing it, for example for lack of memory".to_string())
-    } else if CRASH_SIGNALS.iter().any(|crash| crash.as_raw() == signal) {
-        Some("its program may have been damaged, so delete the cache if this repeats".to_string())
+    } else if is_crash(status) {
+        Some("the lab or the machine had a fault that crashed its process".to_string())
     } else {
         Some("something outside the test was sending signals".to_string())
     }
+}
+
+/// Returns whether a process died of a signal that safe Rust cannot cause.
+pub fn is_crash(status: ExitStatus) -> bool {
+    let crash_signals = CRASH_SIGNALS.map(Signal::as_raw);
+    status
+        .signal()
+        .is_some_and(|signal| crash_signals.contains(&signal))
 }
 
 pub fn contains_any(text: &str, messages: &[&str]) -> bool {

@@ -1,7 +1,8 @@
 //! Runs a binary that was built from the submission, one test at a time, in the sandbox.
 
+use crate::console::print_text;
 use crate::hunt_stage::TrialChecks;
-use crate::machine_failure::{self, LowSystemLimits};
+use crate::machine_failure::{self, LowSystemLimits, is_crash};
 use crate::options::{Clock, Options};
 use crate::procfs;
 use crate::reaper;
@@ -16,6 +17,7 @@ use hunt::{FinishedTrial, Trial};
 use lab::{Lab, LabPart};
 use rustix::process::getuid;
 use std::path::Path;
+use std::process::ExitStatus;
 use std::time::Duration;
 
 /// The lowest thread limit under which tests are run in real time. It leaves room for a correct
@@ -29,6 +31,16 @@ pub struct TestOutput {
     pub output: String,
     /// The part of `output` before the failure that the test reported, or else all of it.
     pub earlier_output: String,
+}
+
+impl TestOutput {
+    /// Returns the exit status if the process crashed before it had reported a result.
+    fn crash_status(&self) -> Option<ExitStatus> {
+        match self.test.result {
+            Err(TestFailure::Ended { status }) => status.filter(|status| is_crash(*status)),
+            _ => None,
+        }
+    }
 }
 
 /// Runs the tests in one binary in the sandbox.
@@ -70,21 +82,40 @@ impl TestRunner<'_> {
         machine_failure::describe_machine_cause(failure, output, limits)
     }
 
-    /// Runs the test `function` once. It is simulated if there is a `seed`.
+    /// Runs the test `function`. It is simulated if there is a `seed`. If its process crashes, the
+    /// test runs once more, because a submission cannot cause that.
+    ///
+    /// # Errors
+    /// Fails if the process could not be started, or if it crashed both times.
     pub fn run_test(
         &self,
         function: &str,
         timeout: Duration,
         seed: Option<u64>,
     ) -> Result<TestOutput> {
-        let simulation = seed.map(|seed| SimulatedRun {
-            seed,
-            ..SimulatedRun::default()
-        });
-        let leak_policy = LeakPolicy::for_test(function, false);
-        let finished = self.run_sandboxed(function, timeout, simulation, leak_policy);
-        reaper::kill_descendants();
-        finished
+        let run_once = || {
+            let simulation = seed.map(|seed| SimulatedRun {
+                seed,
+                ..SimulatedRun::default()
+            });
+            let leak_policy = LeakPolicy::for_test(function, false);
+            let finished = self.run_sandboxed(function, timeout, simulation, leak_policy);
+            reaper::kill_descendants();
+            finished
+        };
+        let finished = run_once()?;
+        let Some(status) = finished.crash_status() else {
+            return Ok(finished);
+        };
+        print_text(&format!("crashed ({status}), so it runs once more ... "));
+        let finished = run_once()?;
+        if let Some(status) = finished.crash_status() {
+            bail!(
+                "the process of {function} crashed twice ({status}). Safe Rust cannot cause that, \
+                 so the lab or the machine is at fault. Regrade, if possible on another machine."
+            );
+        }
+        Ok(finished)
     }
 
     /// Measures the submission's efficiency, and returns one sentence for each metric that is far
