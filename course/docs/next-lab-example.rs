@@ -1,5 +1,8 @@
 //! Tests for a lab of your own. This example runs two key/value groups on one network.
 
+#[macro_use(test)]
+extern crate harness;
+
 use kvraft::{Clerk, KVServer, make_clerk, start_kv_server};
 use labrpc::{ClientEnd, Network, Server, make_service};
 use raft::Persister;
@@ -8,13 +11,11 @@ use std::sync::Arc;
 
 const GROUP_SIZE: usize = 3;
 
-const TESTS: &[harness::Test] = &harness::tests! { test_two_groups };
-
 fn main() -> ExitCode {
-    harness::run(TESTS)
+    harness::run(&[])
 }
 
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 fn test_two_groups() {
     harness::begin_test("Test: each group has its own keys");
     let net = Network::new();

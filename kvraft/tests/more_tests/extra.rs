@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 ///
 /// A correct solution passes even if the old leader steps down in its minority, because the clerk
 /// retries until a leader replies.
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 pub fn test_append_outlives_its_leader_extra() {
     let cfg = make_config(5, false, None);
     let mut ck = cfg.make_client(&cfg.all());
@@ -64,7 +64,7 @@ pub fn test_append_outlives_its_leader_extra() {
 ///
 /// Only the average counts, so a correct solution passes even if it batches commands for a few
 /// milliseconds or an election intervenes.
-#[cfg_attr(rust_analyzer, test)]
+#[test(simulated)]
 pub fn test_speed_extra() {
     const OPERATION_COUNT: usize = 200;
     const MAX_MEAN_LATENCY: Duration = Duration::from_micros(100_000 / 3);
@@ -103,7 +103,7 @@ pub fn test_speed_extra() {
 ///
 /// A correct solution passes, because each majority gets twice the time that the lab allows for an
 /// election.
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 pub fn test_any_majority_extra() {
     let cfg = make_config(5, false, None);
     cfg.begin("Test (extra): any majority goes on with all that clients were told");
@@ -122,7 +122,7 @@ pub fn test_any_majority_extra() {
 ///
 /// A correct solution passes no matter how often it saves, or whether it sends messages before or
 /// after saving. It just must never rely on state that is not yet persisted.
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 pub fn test_crash_after_any_save_extra() {
     const CLIENT_COUNT: usize = 3;
     // With such a small maxraftstate, every few saves include a snapshot.
@@ -168,7 +168,7 @@ pub fn test_crash_after_any_save_extra() {
 ///
 /// A correct solution passes even if leaders step down along the way, because the clerk retries
 /// until a leader replies and only the number of appends is checked.
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 pub fn test_retry_after_snapshot_extra() {
     let cfg = make_config(3, false, MAXRAFTSTATE);
     let mut ck = cfg.make_client(&cfg.all());
@@ -221,7 +221,7 @@ pub fn test_retry_after_snapshot_extra() {
 /// A server must take no snapshots if `maxraftstate` is `None`, as MIT's current tests require.
 ///
 /// A correct Raft may persist a few bytes of its own in place of a snapshot.
-#[cfg_attr(rust_analyzer, test)]
+#[test(simulated)]
 pub fn test_no_needless_snapshots_extra() {
     const VALUE_BYTES: usize = 200;
     let cfg = make_config(3, false, None);
@@ -249,7 +249,7 @@ pub fn test_no_needless_snapshots_extra() {
 /// whereas `make cost` measures the memory itself.
 ///
 /// A correct solution may keep each clerk's latest reply.
-#[cfg_attr(rust_analyzer, test)]
+#[test(simulated)]
 pub fn test_old_replies_are_freed_extra() {
     const CLIENT_COUNT: usize = 8;
     const VALUE_BYTES: usize = 500;

@@ -40,7 +40,7 @@ enum Outage {
 
 /// Every server trims its log. This test does not need InstallSnapshot, because a snapshot covers
 /// only entries that all servers have applied.
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 pub fn test_snapshot_basic_2d() {
     let cfg = make_snapshot_config(SERVER_COUNT, false);
     cfg.keep_snapshots_behind_all_servers();
@@ -52,25 +52,25 @@ pub fn test_snapshot_basic_2d() {
     cfg.end();
 }
 
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 pub fn test_snapshot_install_2d() {
     let title = "Test (2D): install snapshots (disconnect)";
     run_install_test(title, Outage::Disconnect, false);
 }
 
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 pub fn test_snapshot_install_unreliable_2d() {
     let title = "Test (2D): install snapshots (disconnect, unreliable)";
     run_install_test(title, Outage::Disconnect, true);
 }
 
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 pub fn test_snapshot_install_crash_2d() {
     let title = "Test (2D): install snapshots (crash)";
     run_install_test(title, Outage::Crash, false);
 }
 
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 pub fn test_snapshot_install_unreliable_crash_2d() {
     let title = "Test (2D): install snapshots (crash, unreliable)";
     run_install_test(title, Outage::Crash, true);
@@ -124,7 +124,7 @@ fn run_install_test(title: &str, outage: Outage, unreliable: bool) {
 
 /// All servers crash and restart, so the entries in their snapshots exist nowhere else. In each
 /// round, one of them crashes right after the first save that follows a call of `snapshot`.
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 pub fn test_snapshot_all_crash_2d() {
     const ROUNDS: usize = 6;
     let cfg = make_snapshot_config(SERVER_COUNT, false);
@@ -146,7 +146,7 @@ pub fn test_snapshot_all_crash_2d() {
 
 /// A restarted server must keep its snapshot when it next persists its state, and must be able to
 /// send that snapshot to a follower.
-#[cfg_attr(rust_analyzer, test)]
+#[test]
 pub fn test_snapshot_init_2d() {
     let cfg = make_snapshot_config(SERVER_COUNT, false);
     cfg.begin("Test (2D): restart from a snapshot");

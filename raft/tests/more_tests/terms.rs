@@ -28,7 +28,7 @@ const HEAD_START_ELECTIONS: usize = 10;
 /// requests reach the follower, whose replies are the only messages that it receives.
 ///
 /// A correct leader may step down by itself while it is isolated. The test then only warns.
-#[cfg_attr(rust_analyzer, test)]
+#[test(simulated)]
 pub fn test_leader_learns_term_extra() {
     const ROUND_COUNT: usize = 5;
     run_one_way_test(
@@ -93,7 +93,7 @@ fn let_old_leader_call_follower(cfg: &Config) -> Option<()> {
 ///
 /// A correct voter may ignore candidates while it has a leader, so this one has none. With
 /// Pre-Vote, an isolated server stays in its term, so the test only warns.
-#[cfg_attr(rust_analyzer, test)]
+#[test(simulated)]
 pub fn test_candidate_learns_term_extra() {
     run_one_way_test(
         "Test (extra): a candidate learns a newer term from a reply",
@@ -142,7 +142,7 @@ fn let_candidate_call_later_voter(cfg: &Config) -> Option<()> {
 /// reply, which leaves it with a vote to grant. It must still start an election.
 ///
 /// With Pre-Vote, an isolated server stays in its term, so the test only warns.
-#[cfg_attr(rust_analyzer, test)]
+#[test(simulated)]
 pub fn test_votes_for_older_terms_extra() {
     run_one_way_test(
         "Test (extra): a candidate of an older term gets no vote",

@@ -6,3 +6,9 @@ mod failover;
 pub mod messages;
 pub mod servers;
 pub mod snapshot_config;
+
+#[allow(
+    unused_imports,
+    reason = "an instructor's own tests may use these names"
+)]
+pub(crate) use crate::{extra::*, snapshot::*};

@@ -2,11 +2,12 @@
 
 use crate::protocol::{self, USAGE_EXIT_CODE};
 use crate::test::Test;
-use crate::{child, parent};
+use crate::{child, parent, registry};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Runs the tests that the command line selects. Call this from a test binary's `main`.
+/// Runs the tests that the command line selects, among `tests` and the functions that have
+/// [`#[test]`](macro@crate::test). Call this from a test binary's `main`.
 pub fn run(tests: &'static [Test]) -> ExitCode {
     run_with_time_limit(lab::DEFAULT_TIME_LIMIT, tests, &[])
 }
@@ -26,10 +27,11 @@ pub fn run_with_time_limit(
     tests: &'static [Test],
     simulated: &'static [Test],
 ) -> ExitCode {
+    let (tests, simulated) = registry::all_tests(tests, simulated);
     if is_child() {
         return child::run(default_limit, &[tests, simulated].concat());
     }
-    match parent::run(default_limit, tests, simulated) {
+    match parent::run(default_limit, &tests, &simulated) {
         Ok(exit_code) => exit_code,
         Err(error) => {
             eprintln!("{error}");

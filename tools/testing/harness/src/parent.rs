@@ -67,11 +67,7 @@ const TOOL_TEST_SEED: u64 = 1;
 ///
 /// # Errors
 /// Fails if the command line or an environment variable is invalid.
-pub(crate) fn run(
-    default_limit: Duration,
-    tests: &'static [Test],
-    simulated: &'static [Test],
-) -> Result<ExitCode> {
+pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -> Result<ExitCode> {
     let args = std::env::args_os()
         .skip(1)
         .map(|arg| arg.to_string_lossy().into_owned());

@@ -366,30 +366,33 @@ mod tests {
         }
     }
 
-    /// The rubric names the same tests, in the same order, as the `TESTS` list of each test binary.
-    /// If they disagree, the `TESTS` list is authoritative.
+    /// The rubric names the same tests as the test files, and those that run in real time are in
+    /// the same order.
     #[test]
-    fn rubric_lists_the_same_tests_as_the_test_binaries() {
-        let raft_source = include_str!("../../../../raft/tests/test_test.rs");
-        let kvraft_source = include_str!("../../../../kvraft/tests/test_test.rs");
-        for (source, part) in [(raft_source, LabPart::Lab2), (kvraft_source, LabPart::Lab3)] {
-            let (_, list) = source.split_once("\nconst TESTS: ").unwrap();
-            let (list, _) = list.split_once("\n};\n").unwrap();
-            let in_binary: Vec<&str> = list
-                .split_whitespace()
-                .filter(|word| word.starts_with("test_"))
-                .collect();
-
-            let mut in_rubric = Vec::new();
-            for test in all_tests().filter(|test| test.part.lab() == part.lab()) {
-                if test.is_simulated {
-                    // The binary has a separate list for the tests that are always simulated.
-                    assert!(source.contains(test.function), "{test:?}");
-                } else {
-                    in_rubric.push(test.function);
-                }
+    fn rubric_lists_the_same_tests_as_the_test_files() {
+        let source = [
+            include_str!("../../../../raft/tests/test_test.rs"),
+            include_str!("../../../../raft/tests/more_tests/snapshots.rs"),
+            include_str!("../../../../raft/tests/more_tests/extra.rs"),
+            include_str!("../../../../raft/tests/more_tests/terms.rs"),
+            include_str!("../../../../kvraft/tests/test_test.rs"),
+            include_str!("../../../../kvraft/tests/more_tests/extra.rs"),
+        ]
+        .concat();
+        for (attribute, is_simulated) in [("\n#[test]\n", false), ("\n#[test(simulated)]\n", true)]
+        {
+            let signatures = source.split(attribute).skip(1);
+            let names = signatures.filter_map(|text| text.split('(').next()?.rsplit(' ').next());
+            let mut in_files = Vec::from_iter(names);
+            let mut tests = Vec::from_iter(all_tests());
+            tests.retain(|test| test.is_simulated == is_simulated);
+            tests.sort_by_key(|test| test.part.lab() == Lab::Three);
+            let mut in_rubric = Vec::from_iter(tests.iter().map(|test| test.function));
+            if is_simulated {
+                in_files.sort_unstable();
+                in_rubric.sort_unstable();
             }
-            assert_eq!(in_rubric, in_binary, "the tests of Lab {part}");
+            assert_eq!(in_rubric, in_files);
         }
     }
 }

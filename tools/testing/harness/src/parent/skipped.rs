@@ -1,6 +1,7 @@
-//! Tests that do not apply to the code under test.
+//! Tests that have `#[ignore]`, or that do not apply to the code under test.
 
 use super::libtest::TestCase;
+use crate::registry;
 use std::sync::OnceLock;
 
 static SKIPPED: OnceLock<SkippedTests> = OnceLock::new();
@@ -25,7 +26,7 @@ fn reason_to_skip(test: &str) -> Option<&'static str> {
 }
 
 pub(super) fn is_skipped(test: &str) -> bool {
-    reason_to_skip(test).is_some()
+    reason_to_skip(test).is_some() || registry::is_ignored(test)
 }
 
 pub(super) fn mark_ignored(cases: &mut [TestCase]) {

@@ -1,0 +1,72 @@
+//! The tests that have [`#[test]`](macro@crate::test). Only that attribute uses the public items.
+
+use crate::test::Test;
+use std::process::{ExitCode, Termination};
+
+pub use inventory::submit;
+
+/// A function with the attribute.
+#[non_exhaustive]
+pub struct RegisteredTest {
+    test: Test,
+    module: &'static str,
+    line: u32,
+    is_simulated: bool,
+    is_ignored: bool,
+}
+
+inventory::collect!(RegisteredTest);
+
+impl RegisteredTest {
+    /// Describes the test at this `line` of `module`.
+    pub const fn new(
+        test: Test,
+        module: &'static str,
+        line: u32,
+        is_simulated: bool,
+        is_ignored: bool,
+    ) -> RegisteredTest {
+        RegisteredTest {
+            test,
+            module,
+            line,
+            is_simulated,
+            is_ignored,
+        }
+    }
+}
+
+/// Panics if a test has returned an error.
+#[track_caller]
+pub fn check_result(result: impl Termination) {
+    // `report` prints the error.
+    let has_passed = result.report() == ExitCode::SUCCESS;
+    assert!(has_passed, "the test returned an error");
+}
+
+/// Returns the ordinary and the simulated tests of this binary. Each list starts with the given
+/// tests. The registered ones follow module by module, in the order of the source, with the extra
+/// tests last.
+pub(crate) fn all_tests(tests: &[Test], simulated: &[Test]) -> (Vec<Test>, Vec<Test>) {
+    let is_listed = |name| tests.iter().chain(simulated).any(|test| test.0 == name);
+    let mut registered = Vec::from_iter(inventory::iter::<RegisteredTest>);
+    registered.retain(|entry| !is_listed(entry.test.0));
+    registered.sort_by_key(|entry| (entry.test.0.ends_with("_extra"), entry.module, entry.line));
+
+    let mut tests = tests.to_vec();
+    let mut simulated = simulated.to_vec();
+    for entry in registered {
+        if entry.is_simulated {
+            simulated.push(entry.test);
+        } else {
+            tests.push(entry.test);
+        }
+    }
+    (tests, simulated)
+}
+
+/// Returns whether the test with this name has `#[ignore]`.
+pub(crate) fn is_ignored(name: &str) -> bool {
+    let mut registered = inventory::iter::<RegisteredTest>.into_iter();
+    registered.any(|entry| entry.is_ignored && entry.test.0 == name)
+}
