@@ -1,7 +1,7 @@
-//! Decoding. This file reads each value's length prefix, and `deserializer.rs` reads the value.
+//! Decoding. This file reads each value's length prefix, and `payload.rs` reads the value.
 
-use crate::codec::deserializer;
 use crate::codec::length_prefix::{self, ParsedPrefix};
+use crate::codec::payload::decode_payload;
 use crate::error::{Error, ErrorKind};
 use crate::inspect::observer::notify_observer;
 use crate::type_check::fingerprint::Writer;
@@ -25,7 +25,7 @@ pub(crate) fn decode_as_written<T: DeserializeOwned>(
 ) -> Result<T, Error> {
     let mut tried = 0;
     loop {
-        let result = deserializer::decode_payload(payload, writers.get(tried).copied());
+        let result = decode_payload(payload, writers.get(tried).copied());
         tried += 1;
         match result {
             Ok(value) => return Ok(value),

@@ -3,9 +3,11 @@
 //! This is optional reading, because RPCs work without it. Failure reports use it to show the
 //! contents of messages. It lives here because only labrpc, its caller, knows the message types.
 
-use crate::codec::deserializer::{BorrowPolicy, LimitedDeserializer, Listener, Result, Scalar};
 use crate::codec::length_prefix;
+use crate::codec::reader::{BorrowPolicy, LimitedDeserializer};
+use crate::inspect::listener::{Listener, Scalar};
 use crate::type_check::aliases::{FieldProbe, Names};
+use bincode::Result;
 use serde::de::{Deserialize, Error as _};
 use std::fmt::{self, Write};
 

@@ -1,4 +1,6 @@
 //! Lets failure reports look at encoded values. The Go lab has no equivalent.
 
 pub(crate) mod describe;
+pub(crate) mod listener;
 pub(crate) mod observer;
+mod probe;

@@ -2,6 +2,7 @@
 //! types along with values, but these bytes contain none.
 
 pub(crate) mod aliases;
+pub(crate) mod checker;
 pub(crate) mod fingerprint;
 pub(crate) mod tracking;
 pub(crate) mod typed;

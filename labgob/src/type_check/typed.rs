@@ -1,8 +1,8 @@
 //! [`TypedBytes`], an encoded value that remembers its type.
 
 use crate::codec::decoder::checked_payload;
-use crate::codec::deserializer;
 use crate::codec::encoder::{begin_value, finish_value};
+use crate::codec::payload::decode_payload;
 use crate::error::Error;
 use crate::type_check::fingerprint::{Fingerprint, Layout, Writer};
 use serde::Serialize;
@@ -60,7 +60,7 @@ impl TypedBytes {
     #[track_caller]
     pub fn decode<T: DeserializeOwned>(&self) -> Result<T, Error> {
         let payload = checked_payload(&self.bytes, type_name::<T>())?;
-        deserializer::decode_payload(payload, self.writer())
+        decode_payload(payload, self.writer())
     }
 
     /// Returns the encoded bytes.
