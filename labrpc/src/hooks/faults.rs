@@ -1,13 +1,11 @@
 //! Faults that the Go lab's network does not have: latency, thread stalls, and hooks that let a
 //! test intercept individual messages.
 //!
-//! Simulated tests turn these on. This file defines them, and `process_req.rs` applies them.
+//! Simulated tests turn these on. This file defines them, and `rpc_hooks.rs` applies them.
 
-use parking_lot::Mutex;
 use rand::{Rng, RngExt};
 use std::ops::RangeInclusive;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 /// Settings for message latency, and for random thread stalls during an RPC.
@@ -100,47 +98,6 @@ impl Fate {
             Fate::Late(extra) | Fate::GivenUp(extra) => Some(delay.unwrap_or_default() + extra),
             Fate::Usual | Fate::Lost => delay,
         }
-    }
-}
-
-/// A test's callback that chooses each message's [`Fate`]. Its arguments are the name of the
-/// caller's endpoint and whether the message is a reply.
-pub(crate) type FateCallback = dyn Fn(&str, bool) -> Fate + Send + Sync;
-
-/// A test's callback that chooses the [`Fate`] of a message as it arrives. Its arguments are the
-/// name of the caller's endpoint, whether the message is a reply, and the observer's ID of the RPC.
-pub(crate) type ArrivalCallback = dyn Fn(&str, bool, u64) -> Fate + Send + Sync;
-
-type DepartureCallback = dyn Fn(Departure<'_>) + Send + Sync;
-
-/// Holds a test's optional callback, which is called each time a request or a reply is sent.
-#[derive(Default)]
-pub(crate) struct DepartureHook {
-    /// Whether a callback was ever set. While this is `false`, sending a message does not have to
-    /// lock `callback`.
-    is_set: AtomicBool,
-    callback: Mutex<Option<Arc<DepartureCallback>>>,
-}
-
-impl DepartureHook {
-    pub(crate) fn set(&self, callback: impl Fn(Departure<'_>) + Send + Sync + 'static) {
-        *self.callback.lock() = Some(Arc::new(callback));
-        self.is_set.store(true, Ordering::SeqCst);
-    }
-
-    pub(crate) fn call(&self, departure: Departure<'_>) {
-        if self.is_set.load(Ordering::Relaxed) {
-            let callback = self.callback.lock().clone();
-            if let Some(callback) = callback {
-                callback(departure);
-            }
-        }
-    }
-
-    pub(crate) fn clear(&self) {
-        // Dropping the callback can run arbitrary code, so release the lock first.
-        let callback = self.callback.lock().take();
-        drop(callback);
     }
 }
 
