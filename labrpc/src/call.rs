@@ -1,5 +1,5 @@
-//! The state of an RPC in flight (Go: `reqMsg`), and the ways in which it ends. `process_req.rs`
-//! decides which of them happens.
+//! The state of a network (Go: the fields of `Network`) and of an RPC in flight (Go: `reqMsg`), and
+//! the ways in which an RPC ends. `process_req.rs` decides which of them happens.
 
 use crate::distributions;
 use crate::hooks::faults::Latency;
@@ -24,7 +24,7 @@ pub(crate) struct NetworkState {
     /// Whether random thread stalls are configured. This duplicates `latency.stalls.is_some()`, so
     /// that RPCs can check it without locking `wiring`.
     pub(crate) has_stalls: AtomicBool,
-    /// The calls of killed servers that are waiting to fail, after the network has shut down.
+    /// The calls of crashed servers that are waiting to fail, after the network has shut down.
     throttled_calls: Mutex<Vec<(Arc<Endpoint>, ReplyCallback)>>,
     pub(crate) departure_hook: DepartureHook,
     pub(crate) callbacks: Callbacks,
@@ -52,7 +52,7 @@ impl NetworkState {
         }
     }
 
-    /// Fails a call after the network has shut down. If a killed server has used up its allowance
+    /// Fails a call after the network has shut down. If a crashed server has used up its allowance
     /// of calls, this is delayed, so that an endless loop of retries does not spin.
     pub(crate) fn fail_after_cleanup(
         self: &Arc<Self>,

@@ -18,7 +18,8 @@ const EMPTY_INPUT_MESSAGE: &str = "the input is empty (if it is persisted state 
                                    check is_empty() before you decode; if it is a command, Raft \
                                    applied an entry that has none, such as a placeholder)";
 
-/// Decodes a value that must agree with one of `writers`, unless there are none.
+/// Decodes a value that must agree with one of `writers`, which describe the types from which a
+/// test has seen these bytes encoded. If there are none, this is one call of [`decode_payload`].
 pub(crate) fn decode_as_written<T: DeserializeOwned>(
     payload: &[u8],
     writers: &[Writer<'_>],

@@ -33,8 +33,8 @@ macro_rules! deserialize_scalars {
                     deserializer.type_checker.mark(meaning, offset);
                 }
                 let scalar: fn(&$type) -> Scalar = $scalar;
-                let depth = deserializer.depth;
-                deserializer.describer.scalar(depth, format_args!("{value:?}"), &|| scalar(&value))?;
+                let LimitedDeserializer { describer, depth, .. } = deserializer;
+                describer.scalar(*depth, format_args!("{value:?}"), &|| scalar(&value))?;
                 Ok(value)
             }
             match read(self) {

@@ -15,6 +15,7 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
         names: Names,
         visitor: V,
     ) -> Result<V::Value> {
+        // Only `inspect/` probes a struct, so plain decoding never takes this branch.
         if let Some(probe) = self.begin_named_fields(names) {
             return visitor.visit_map(probe);
         }

@@ -1,7 +1,4 @@
 //! The state of the deserializer, and the steps that read one piece of a value within the limits.
-//!
-//! The calls of `describer` and `type_checker` only observe. You can skip them, and still follow
-//! how a value is decoded.
 
 use crate::inspect::listener::{Describer, Listener, Scalar};
 use crate::type_check::aliases::{IsNameOfVariant, Names};
@@ -22,7 +19,8 @@ const MAX_NESTING_DEPTH: usize = 128;
 const MAX_ZERO_BYTE_ELEMENTS: usize = 4096;
 
 /// The functions that supply borrowed data to a decoded type such as `&str` or `&[u8]`. The input
-/// lives for `'de`, and the decoded value may live for `'v`.
+/// lives for `'de`, and the decoded value may live for `'v`. The two differ only in
+/// `inspect/describe.rs`.
 pub(crate) struct BorrowPolicy<'de, 'v> {
     /// Turns a string from the input into one that the value can keep.
     pub(crate) lend_str: fn(&'de str) -> &'v str,

@@ -54,7 +54,7 @@ pub(crate) trait Listener {
     fn leave_field(&mut self, outer: Option<&'static str>);
 }
 
-/// Turns each step of decoding into calls of a [`Listener`]. Without one, every method does nothing.
+/// Turns each step of decoding into calls of a [`Listener`]. Without one, it does nothing.
 pub(crate) struct Describer<'a> {
     /// It is `None` in ordinary decoding.
     pub(crate) listener: Option<&'a mut dyn Listener>,

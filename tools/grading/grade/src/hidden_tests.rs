@@ -44,7 +44,10 @@ const HANDED_OUT_DIRS: [&str; 10] = [
 ];
 
 /// The call with which the `main` function of the lab's test binary runs its tests.
-const HARNESS_CALL: &str = "harness::run_with_simulated(";
+const HARNESS_CALL: &str = "harness::run(TESTS)";
+
+/// The same call in the test files of earlier releases.
+const EARLIER_HARNESS_CALL: &str = "harness::run_with_simulated(";
 
 /// What students learn about a hidden test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -173,7 +176,7 @@ impl HiddenTests {
     }
 
     /// Changes the test `target` in the `workspace` copy, so that it has the hidden tests for
-    /// `part` instead of the lab's own. Returns the folder with their source files.
+    /// `part` instead of its list `TESTS`. Returns the folder with their source files.
     pub(crate) fn install(&self, part: LabPart, target: &str, workspace: &Path) -> Result<PathBuf> {
         let tests_dir = workspace.join(part.lab().package()).join("tests");
         let hidden_dir = tests_dir.join("hidden");
@@ -195,10 +198,12 @@ impl HiddenTests {
         let main_path = tests_dir.join(format!("{target}.rs"));
         let main = fs::read_to_string(&main_path)?;
         ensure!(
-            main.contains(HARNESS_CALL),
+            main.contains(HARNESS_CALL) || main.contains(EARLIER_HARNESS_CALL),
             "cannot add the hidden tests, because {target}.rs lacks `{HARNESS_CALL}`"
         );
-        let main = main.replace(HARNESS_CALL, "hidden::run_instead_of(");
+        let main = main
+            .replace(HARNESS_CALL, "hidden::run_instead_of(TESTS, &[])")
+            .replace(EARLIER_HARNESS_CALL, "hidden::run_instead_of(");
         let module = format!(
             "mod hidden {{\n{declarations}\
              pub fn run_instead_of(_: &[harness::Test], _: &[harness::Test]) \

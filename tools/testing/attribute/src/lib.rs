@@ -8,8 +8,8 @@ use proc_macro::{Delimiter, TokenStream, TokenTree};
 /// A test binary imports this attribute with `#[macro_use(test)] extern crate harness;`. It then
 /// replaces Rust's own `#[test]` in all of the binary's modules.
 ///
-/// As usual, a test may have `#[ignore]` and may return a `Result`. A test that measures time should
-/// have `#[test(simulated)]`, which runs it in the simulator even without `LAB_SIM`.
+/// As usual, a test may have `#[ignore]` and may return a `Result`. A test that measures time
+/// should have `#[test(simulated)]`, which runs it in the simulator even without `LAB_SIM`.
 #[proc_macro_attribute]
 pub fn test(arguments: TokenStream, function: TokenStream) -> TokenStream {
     // This makes rust-analyzer offer to run the test. The compiler ignores it.
