@@ -1,7 +1,7 @@
 //! Warns about a call into the solution that is stuck, so that a student in real time need not wait
 //! for the time limit. This cannot fail the test, because the other servers may be enough to pass.
 
-use super::{finish, hang, ipc, lock_ignoring_poison, output, thread_list};
+use super::{finish, hang, ipc, lock_ignoring_poison, output, test_api, thread_list};
 use crate::protocol::ChildMessage;
 use crate::terminal::wrap_message;
 use std::sync::Mutex;
@@ -93,7 +93,7 @@ fn print_warning(call: &str) {
     }
     // The warning is still useful without the requests.
     let _ = std::panic::catch_unwind(|| hang::print_requests(print_part));
-    if cfg!(unix) {
+    if cfg!(unix) && !test_api::is_graded() {
         let gain = match thread_list::may_take_backtraces() {
             true => "any diagnosis",
             false => "each thread's line",
@@ -104,22 +104,21 @@ fn print_warning(call: &str) {
     }
 }
 
-/// Notes that the user has pressed Ctrl-C after the warning.
+/// Notes that the user has pressed Ctrl-C after the warning, or that a graded test was stopped.
 pub(super) fn interrupt() {
     IS_INTERRUPTED.store(true, Ordering::Relaxed);
 }
 
-/// After Ctrl-C, returns the headline of the failure. If no call is stuck any longer, the test has
-/// not failed, so this exits the process instead.
+/// After an interrupt, returns the headline of the failure.
 pub(super) fn check_for_interrupt() -> Option<String> {
     if !IS_INTERRUPTED.load(Ordering::Relaxed) {
         return None;
     }
-    let now = record::elapsed();
-    let Some(call) = find_stuck_call(now.saturating_sub(STUCK_WARNING_DELAY)) else {
-        std::process::exit(1);
-    };
-    Some(format!("interrupted while {call} was stuck"))
+    let cutoff = record::elapsed().saturating_sub(STUCK_WARNING_DELAY);
+    Some(match find_stuck_call(cutoff) {
+        Some(call) => format!("interrupted while {call} was stuck"),
+        None => "interrupted before the test had finished".to_string(),
+    })
 }
 
 /// Names a call that has been pending since `cutoff`, if there is one.

@@ -1,7 +1,8 @@
 //! Makes Ctrl-C print what is known about a failed or stuck test before it ends the process.
 //!
 //! Ctrl-C is deferred only while some child has such news. It does not reach the children, because
-//! each has its own process group.
+//! each has its own process group. A graded test in real time always has news, because
+//! `grade-with-cargo` stops a slow one with the same signal.
 
 use super::child_process::ChildProcess;
 use super::child_results::{ChildResults, ReportedResult};
@@ -55,7 +56,10 @@ impl InterruptWatch<'_> {
         let is_shown = request.simulation.as_ref().is_none_or(|run| run.is_shown);
         let has_failed =
             request.first_run_output.is_some() || child.results.has_provisional_failure();
-        is_shown && !request.is_untrusted && (has_failed || child.results.is_stuck)
+        let is_graded_alone =
+            request.options.is_graded && request.simulation.is_none() && !request.is_side_by_side;
+        let is_stuck = child.results.is_stuck;
+        is_shown && !request.is_untrusted && (has_failed || is_stuck || is_graded_alone)
     }
 
     fn describe_failure(&self, child: &ChildProcess) -> Option<String> {
