@@ -45,8 +45,10 @@ fn main() -> ExitCode {
         ("--anyway", lab_variable) => pack_unchecked(&lab_variable.unwrap_or_default()),
         ("--status", Some(lab_variable)) => print_archive_status(&lab_variable),
         ("--fold", Some(file)) => print_packed_file(&file),
-        (lab_variable, _) => pack_submission(lab_variable)
-            .map_err(|error| anyhow::anyhow!("{error:#}; nothing was packed")),
+        (lab_variable, _) => pack_submission(lab_variable).map_err(|error| {
+            let warning = describe_outdated_archive(lab_variable).unwrap_or_default();
+            anyhow::anyhow!("{error:#}; nothing was packed{warning}")
+        }),
     };
     if let Err(error) = result {
         eprintln!("handin: {error:#}");
@@ -69,6 +71,16 @@ fn print_archive_status(lab_variable: &str) -> Result<()> {
         println!("To pack it again, run: make handin LAB={part}");
     }
     Ok(())
+}
+
+/// Returns a further line for an error, if an earlier run left an archive with other code.
+fn describe_outdated_archive(lab_variable: &str) -> Option<String> {
+    let part = LabPart::from_lab_variable(lab_variable).ok()?;
+    let part = part.unwrap_or(LabPart::Lab3);
+    let name = part.submission_file_name();
+    let is_current = has_current_code(&name, part.lab()).unwrap_or(false);
+    (Path::new(&name).exists() && !is_current)
+        .then(|| format!("\nwarning: {name} is from an earlier run, and lacks your latest changes"))
 }
 
 /// Returns whether `archive` has each of the lab's files as it would be packed now.
