@@ -2,40 +2,18 @@
 
 use crate::job;
 use crate::options::Options;
-use anyhow::{Context, Result, ensure};
-use grade::lab::LabPart;
+use anyhow::{Context, Result};
 use std::fs;
 use std::path::Path;
 
-const SCRIPT_PATH: &str = "course/grade-with-cargo";
+pub const SCRIPT_PATH: &str = "course/grade-with-cargo";
 const MAKEFILE_TEMPLATE_PATH: &str = "course/tools/autolab/autograde-Makefile-cargo";
-
-/// Fails if the instructor asked for something that the script cannot do.
-pub fn validate(options: &Options) -> Result<()> {
-    ensure!(
-        options.grading.lab_part() == LabPart::Lab3A,
-        "--grade-with-cargo grades only 3A. Leave it out to grade another part."
-    );
-    for arg in script_args(options) {
-        ensure!(
-            arg == "--require-failover",
-            "--grade-with-cargo does not support {arg}. Leave out one of the two."
-        );
-    }
-    Ok(())
-}
-
-/// Returns the grader options that the instructor gave, except for the part.
-fn script_args(options: &Options) -> Vec<&str> {
-    let args = options.forwarded_args.split_whitespace();
-    args.filter(|arg| !arg.starts_with("--part=")).collect()
-}
 
 /// Returns the job's Makefile, which is the template preceded by the instructor's settings.
 pub fn render_makefile(options: &Options) -> Result<String> {
     let template = String::from_utf8(read_workspace_file(options, MAKEFILE_TEMPLATE_PATH)?)?;
     let submission = options.grading.lab_part().submission_file_name();
-    let args = script_args(options).join(" ");
+    let args = options.cargo_script_args().join(" ");
     let rust_version = options.rust_version()?;
     Ok(format!(
         "HANDIN = {submission}\nOPTIONS = {args}\nRUST_VERSION = {rust_version}\n\n{template}"

@@ -44,9 +44,7 @@ fn write_package(options: &Options) -> Result<()> {
     {
         eprintln!("{line}");
     }
-    if !options.grade_with_cargo {
-        smoke_test::grade_one_test(options)?;
-    }
+    smoke_test::grade_one_test(options)?;
     if options.gradescope {
         gradescope::write_autograder_zip(options)?;
     } else {

@@ -1,11 +1,11 @@
 //! The command-line options and their validation.
 
-use crate::cargo_job;
 use crate::rust_version::RustVersion;
 use anyhow::{Context, Result, ensure};
 use clap::{CommandFactory, FromArgMatches, Parser};
 use grade::{Clock, HiddenFeedback, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use jiff::tz::TimeZone;
+use lab::LabPart;
 use std::path::PathBuf;
 
 /// The folder of `autograde.tar` that has the hidden tests. A job unpacks it next to its Makefile.
@@ -169,6 +169,12 @@ impl Options {
         args.trim_start().to_string()
     }
 
+    /// Returns the arguments for `grade-with-cargo`: the grader options, except for the part.
+    pub fn cargo_script_args(&self) -> Vec<&str> {
+        let args = self.forwarded_args.split_whitespace();
+        args.filter(|arg| !arg.starts_with("--part=")).collect()
+    }
+
     /// Checks that the options are valid, and that a job has enough time for the grading that they
     /// describe.
     pub fn validate(&self) -> Result<()> {
@@ -176,7 +182,7 @@ impl Options {
         self.time_zone()?;
         self.rust_version()?;
         if self.grade_with_cargo {
-            return cargo_job::validate(self);
+            return self.validate_cargo_script_args();
         }
         validate_forwarded_args(&self.job_args())?;
         ensure!(
@@ -185,6 +191,20 @@ impl Options {
              --hidden, and grade with it after the deadline, as course/docs/hidden-tests.md says."
         );
         self.validate_job_timeout()
+    }
+
+    fn validate_cargo_script_args(&self) -> Result<()> {
+        ensure!(
+            self.grading.lab_part() == LabPart::Lab3A,
+            "--grade-with-cargo grades only 3A. Leave it out to grade another part."
+        );
+        for arg in self.cargo_script_args() {
+            ensure!(
+                arg == "--require-failover",
+                "--grade-with-cargo does not support {arg}. Leave out one of the two."
+            );
+        }
+        Ok(())
     }
 
     fn validate_job_timeout(&self) -> Result<()> {

@@ -1,14 +1,18 @@
 //! Grades one quick test of a correct solution, so that the instructor finds out before the class
 //! does if the grader cannot work with this version of Rust.
 
+use crate::cargo_job::SCRIPT_PATH;
 use crate::options::Options;
 use crate::rust_version::RustVersion;
 use anyhow::{Context, Result, ensure};
 use grade::GradingResult;
-use std::process::{Command, Stdio};
+use handin::tar_writer::{FIXED_MTIME, TarWriter};
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Output};
 
 /// A correct solution that instructors have no reason to edit, relative to the workspace.
-const SOLUTION_DIR: &str = "course/right/terse/raft/src";
+const SOLUTION_DIR: &str = "course/right/terse";
 
 /// Fails unless a correct solution gets its points. If the autograder will use another version of
 /// Rust than this machine does, this only prints a note.
@@ -18,18 +22,15 @@ pub fn grade_one_test(options: &Options) -> Result<()> {
         println!("note: the grader was not tried, because this machine's Rust is not {version}.");
         return Ok(());
     }
-    println!("Grading one test of a correct solution with Rust {version}...");
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
-    command
-        .args(["run", "--quiet", "--package=grade", "--bin=grade", "--"])
-        .args(["handin", SOLUTION_DIR, "--cache=target/grade-cache"])
-        .args(["--part=2A", "--tests=initial"])
-        .current_dir(&options.grading.workspace)
-        .stdin(Stdio::null());
-    if harness::CAN_SIMULATE {
-        command.args(["--time=simulated", "--seeds=1", "--first-seed=1"]);
+    if options.grade_with_cargo && !cfg!(target_os = "linux") {
+        println!("note: grade-with-cargo was not tried, because it needs Linux.");
+        return Ok(());
     }
-    let output = command.output().context("cannot start cargo")?;
+    println!("Grading one test of a correct solution with Rust {version}...");
+    let output = match &options.handout {
+        Some(handout) if options.grade_with_cargo => run_cargo_script(options, handout)?,
+        _ => run_grader(options)?,
+    };
     let stdout = String::from_utf8_lossy(&output.stdout);
     let result = GradingResult::parse(&stdout).unwrap_or_default();
     let has_points = result.total_points() > 0.0;
@@ -50,4 +51,39 @@ pub fn grade_one_test(options: &Options) -> Result<()> {
     );
     eprintln!("warning: the test passed, but read its note above before you use the autograder.");
     Ok(())
+}
+
+fn run_grader(options: &Options) -> Result<Output> {
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+    command
+        .args(["run", "--quiet", "--package=grade", "--bin=grade", "--"])
+        .args(["handin", SOLUTION_DIR, "--cache=target/grade-cache"])
+        .args(["--part=2A", "--tests=initial"])
+        .current_dir(&options.grading.workspace);
+    if harness::CAN_SIMULATE {
+        command.args(["--time=simulated", "--seeds=1", "--first-seed=1"]);
+    }
+    command.output().context("cannot start cargo")
+}
+
+fn run_cargo_script(options: &Options, handout: &Path) -> Result<Output> {
+    let workspace = &options.grading.workspace;
+    let folder = tempfile::tempdir()?;
+    let status = Command::new(workspace.join("course/starter/unpack-built"))
+        .args([handout, folder.path()])
+        .status()?;
+    ensure!(status.success(), "cannot build {}", handout.display());
+
+    let mut archive = TarWriter::new();
+    for file in lab::STUDENT_FILES {
+        let source = fs::read(workspace.join(SOLUTION_DIR).join(file.path))?;
+        archive.add_file(Path::new(file.name), &source, FIXED_MTIME)?;
+    }
+    let submission = folder.path().join("submission.tar");
+    fs::write(&submission, archive.finish()?)?;
+    Ok(Command::new(workspace.join(SCRIPT_PATH))
+        .args(options.cargo_script_args())
+        .args(["--only", "test_one_partition_progress_in_majority_3a"])
+        .args([folder.path(), &submission])
+        .output()?)
 }
