@@ -8,6 +8,8 @@ help-course: help-students
 	@echo "                         WITH_RAFT=1 includes a working Raft, also in make assessment."
 	@echo "  make assessment        Build lab3-assessment.tar for Autolab. LAB selects the part."
 	@echo "  make gradescope        Build lab3-gradescope.zip for Gradescope. LAB selects the part."
+	@echo "  make open HANDIN=FILE  Turn a submission into a workspace. LAB selects the part, and"
+	@echo "                         WITH_RAFT=1 replaces the student's Raft with a working one."
 	@echo
 	@echo "For maintainers: checks (see course/CONTRIBUTING.md)"
 	@echo "  make starter-check     Lint the handout, and check that its tests fail with clear messages."
@@ -32,7 +34,7 @@ help-course: help-students
 	@echo "                         against etcd and Redis. MODEL_ANSWER=1 runs the model answer against Go."
 	@echo "  make bench-porcupine   Compare the linearizability checker with PORCUPINE=path (3 min)."
 
-.PHONY: help-course lab2.tar lab3.tar assessment gradescope
+.PHONY: help-course lab2.tar lab3.tar assessment gradescope open
 .PHONY: starter-check handin-check page-check systems-check arm-check e2e gradescope-check
 .PHONY: gallery mutants right full-check soak bench memory bench-porcupine
 
@@ -77,6 +79,18 @@ assessment:
 
 gradescope:
 	$(ASSESS)-gradescope.zip --gradescope --part $(call QUERY_LAB,part) $(GRADESCOPE)
+
+# FOLDER chooses among several workspaces in the submission. The shell gets the names as variables,
+# because students choose them.
+open: export OPENED_HANDIN := $(value HANDIN)
+open: export OPENED_FOLDER := $(value FOLDER)
+open:
+	@[ -e "$$OPENED_HANDIN" ] || { echo "make open: name the submission with HANDIN=FILE" >&2; \
+	  [ -z "$$OPENED_HANDIN" ] || echo "The file \"$$OPENED_HANDIN\" does not exist." >&2; exit 2; }
+	$(call BUILD_TOOL,open-submission,60)
+	@$(QUIET_CARGO) run --package open-submission -- --part $(call QUERY_LAB,part) \
+	  $(if $(call IS_ON,WITH_RAFT),--with-raft) \
+	  $${OPENED_FOLDER:+"--solution-folder=$$OPENED_FOLDER"} -- "$$OPENED_HANDIN"
 
 gradescope-check:
 	course/check autolab/gradescope

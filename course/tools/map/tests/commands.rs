@@ -4,7 +4,7 @@
 use map::{assert_no_problems, read_file, tracked_files};
 use std::collections::BTreeSet;
 
-const PAGES_WITH_COMMANDS: [&str; 8] = [
+const PAGES_WITH_COMMANDS: [&str; 9] = [
     "README.md",
     "course/README.md",
     "course/docs/autograders.md",
@@ -12,6 +12,7 @@ const PAGES_WITH_COMMANDS: [&str; 8] = [
     "course/docs/grading-policies.md",
     "course/docs/hidden-tests.md",
     "course/docs/next-lab.md",
+    "course/docs/office-hours.md",
     "course/docs/security.md",
 ];
 

@@ -1,0 +1,198 @@
+//! `make open`: puts a submission's source files into a new handout, so that staff can debug it.
+//!
+//! That code will run outside the sandbox, so it must first pass the grader's checks for forbidden
+//! code. Compiling it runs none of it, because a submission has no build script or proc macro.
+#![forbid(unsafe_code)]
+
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use clap::Parser;
+use grade::{RejectionKind, replace_control_chars};
+use handin::Solution;
+use lab::LabPart;
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode, Stdio};
+use tempfile::TempDir;
+
+const WORKSPACES_DIR: &str = "opened";
+
+/// The grader's `RUSTC_WRAPPER`, which saves each student crate's macro expansion and dep-info.
+const RUSTC_WRAPPER: &str = "tools/grading/grade/src/build/rustc-submission.sh";
+
+const COMPILE_ERROR_WARNING: &str = "\
+warning: the submission does not compile, so its macros may not have been checked
+  help: fix it in the workspace, and pass that folder to make open before you run it";
+
+const PROVIDED_RAFT_WARNING: &str = "\
+warning: the service needs something that the provided Raft lacks (see the errors above)
+  note: that Raft has only make, start, get_state and kill, and no snapshots
+  help: 3A takes no snapshots, so you can delete the code for them in the workspace";
+
+/// Opens a submission in a new workspace. Run this in the root of the repository.
+#[derive(Parser)]
+struct Cli {
+    /// An archive or a folder
+    submission: PathBuf,
+    /// Replace the student's Raft with the provided one
+    #[arg(long)]
+    with_raft: bool,
+    /// Only the options that choose among a submission's files have an effect.
+    #[command(flatten)]
+    grading: grade::Options,
+}
+
+fn main() -> ExitCode {
+    if let Err(error) = open(&Cli::parse()) {
+        print_untrusted(&format!("make open: {error:#}"));
+        return ExitCode::FAILURE;
+    }
+    ExitCode::SUCCESS
+}
+
+fn open(cli: &Cli) -> Result<()> {
+    let part = cli.grading.lab_part();
+    ensure!(
+        !cli.with_raft || part == LabPart::Lab3A,
+        "WITH_RAFT=1 works only for 3A, because the other parts test the student's own Raft."
+    );
+    let mut solution = read_solution(cli)?;
+    reject_violations(solution.violations())?;
+
+    let mut workspace = create_workspace(cli)?;
+    let own_errors = build(&solution, workspace.path())?;
+    let mut errors = own_errors.clone();
+    if cli.with_raft {
+        let (file, text) = &mut solution.files[0];
+        *text = run(&mut Command::new("course/starter/provided-raft"))?;
+        grade::force_remove_dir(&workspace.path().join(file.path).with_extension(""));
+        errors = build(&solution, workspace.path())?;
+    }
+    if let Some(errors) = errors {
+        print_untrusted(&errors);
+        match own_errors {
+            Some(_) => eprintln!("{COMPILE_ERROR_WARNING}"),
+            None => eprintln!("{PROVIDED_RAFT_WARNING}"),
+        }
+    }
+
+    workspace.disable_cleanup(true);
+    println!("Opened the submission. To test it, run:");
+    let name = workspace.path().file_name().unwrap_or_default();
+    println!("  cd {WORKSPACES_DIR}/{}", name.display());
+    if lab::build_dir(workspace.path()) != workspace.path().join("target") {
+        println!("  unset CARGO_TARGET_DIR CARGO_BUILD_TARGET_DIR");
+    }
+    println!("  make next LAB={part}");
+    Ok(())
+}
+
+/// Finds the student's files as the grader does.
+fn read_solution(cli: &Cli) -> Result<Solution> {
+    let paths = [cli.submission.clone()];
+    let lab = cli.grading.part.lab();
+    let found = cli.grading.workspace_rule().read_submission(&paths, lab)?;
+    let found = found.map_err(|rejection| {
+        let help = match rejection.kind {
+            RejectionKind::EarlierLab => "\n  help: to open it as Lab 2, add LAB=2",
+            RejectionKind::SeveralWorkspaces(_) => "\n  help: choose one with FOLDER=NAME",
+            _ => "",
+        };
+        anyhow!("{}{help}", rejection.message)
+    })?;
+    for remark in &found.submission.remarks {
+        print_untrusted(&format!("note: {remark}"));
+    }
+    Ok(found.submission.solution)
+}
+
+fn reject_violations(violations: impl IntoIterator<Item = rules::Violation>) -> Result<()> {
+    let lines = Vec::from_iter(violations.into_iter().map(|one| format!("\n  {one}")));
+    ensure!(
+        lines.is_empty(),
+        "the submission breaks the rules, and would run outside the sandbox{}",
+        lines.concat()
+    );
+    Ok(())
+}
+
+/// Unpacks a built handout into a folder that is named after the submission, and that did not
+/// exist before. The folder is deleted when the result is dropped.
+fn create_workspace(cli: &Cli) -> Result<TempDir> {
+    let path = cli.submission.canonicalize()?;
+    let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+    let stem = stem.replace(|c: char| !c.is_alphanumeric() && c != '-', "_");
+    let suffix = if cli.with_raft { "-with-raft" } else { "" };
+    let mut name = format!("{stem}{suffix}");
+    let mut count = 1;
+    while Path::new(WORKSPACES_DIR).join(&name).exists() {
+        count += 1;
+        name = format!("{stem}{suffix}-{count}");
+    }
+    fs::create_dir_all(WORKSPACES_DIR)?;
+    let workspace = tempfile::Builder::new()
+        .prefix(&name)
+        .rand_bytes(0)
+        .tempdir_in(WORKSPACES_DIR)?;
+
+    let handout = workspace.path().join("lab3.tar");
+    run(Command::new("course/starter/pack").arg(&handout))?;
+    run(Command::new("course/starter/unpack-built")
+        .args([&handout, workspace.path()])
+        .args(["lab", "next", "handin", "play"]))?;
+    fs::remove_file(handout)?;
+    Ok(workspace)
+}
+
+/// Writes `solution` into `workspace`, and builds its tests as `make next` does. Returns the
+/// compiler's errors, if any. Fails if the build reveals forbidden code.
+fn build(solution: &Solution, workspace: &Path) -> Result<Option<String>> {
+    solution.write_to(workspace)?;
+    let evidence = tempfile::tempdir_in(workspace)?;
+    let wrapper = evidence.path().join("rustc-wrapper");
+    fs::copy(RUSTC_WRAPPER, &wrapper)?;
+    fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755))?;
+    let output = lab::quiet_cargo(workspace)
+        .args(["build", "--config=.config/quick.toml", "--test=test_test"])
+        .args(["--package", solution.lab.package()])
+        .current_dir(workspace)
+        .env("CARGO_TARGET_DIR", "target")
+        .env("RUSTC_WRAPPER", wrapper)
+        .env("GRADE_EVIDENCE_DIR", evidence.path())
+        .output()
+        .context("cannot start cargo")?;
+
+    let is_built = output.status.success();
+    for file in solution.lab.files() {
+        let package = file.path.split('/').next().unwrap_or_default();
+        let read =
+            |extension| fs::read_to_string(evidence.path().join(package).with_extension(extension));
+        let in_reads = read("d").map(|text| rules::check_dep_info(package, &text));
+        let in_macros = read("rs").map(|text| rules::check_expanded(file.name, &text));
+        match (in_reads, in_macros) {
+            (Ok(read), Ok(Ok(expanded))) => reject_violations(read.or(expanded))?,
+            _ if is_built => bail!(
+                "cannot check the macros in {} for forbidden code",
+                file.name
+            ),
+            _ => {}
+        }
+    }
+    Ok((!is_built).then(|| String::from_utf8_lossy(&output.stdout).into_owned()))
+}
+
+/// Runs one of the course's scripts, and returns its standard output.
+fn run(script: &mut Command) -> Result<String> {
+    let name = script.get_program().display().to_string();
+    let output = script.stderr(Stdio::inherit()).output();
+    let output = output.with_context(|| format!("cannot start {name}"))?;
+    ensure!(output.status.success(), "{name} failed (see above)");
+    Ok(String::from_utf8(output.stdout)?)
+}
+
+/// Prints text that may quote the submission to standard error.
+fn print_untrusted(text: &str) {
+    for line in text.lines() {
+        eprintln!("{}", replace_control_chars(line));
+    }
+}
