@@ -7,7 +7,7 @@
 
 mod support;
 
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Read};
 use std::process::Stdio;
 use support::{SampleBinaryCopy, capture_output, run_sample, sample_command};
 use tempfile::TempDir;
@@ -83,32 +83,25 @@ fn stuck_call_gets_a_warning_before_the_time_limit() {
     assert!(details.contains(expected), "{details}");
 }
 
-#[test]
-#[cfg_attr(
-    any(as_macos, not(target_env = "gnu"), windows),
-    ignore = "needs simulation"
-)]
-fn ctrl_c_during_the_analysis_prints_the_failure_and_its_seed() {
+/// Runs a sample with these `variables`, presses Ctrl-C after it has printed the line `cue`, and
+/// returns its standard error.
+fn press_ctrl_c(test: &str, variables: &[&str], cue: &str) -> String {
     let sample = sample_command(&[]);
     // A shell's background jobs ignore Ctrl-C. With RUST_LOG, the test's output is not held back.
     let mut child = support::isolated_command("env")
-        .args([
-            "--default-signal=INT",
-            "RUST_LOG=error",
-            "LAB_SIM=1",
-            "LAB_SEED=7",
-            "SAMPLE_LIMIT=1",
-        ])
+        .args(["--default-signal=INT", "RUST_LOG=error"])
+        .args(variables)
         .arg(sample.get_program())
-        .args(["--exact", "has_an_endless_analysis"])
+        .args(["--exact", test])
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut lines = BufReader::new(child.stderr.take().unwrap())
-        .lines()
-        .map(Result::unwrap);
-    assert!(lines.any(|line| line == "the analysis has begun"));
+    let mut stderr = BufReader::new(child.stderr.take().unwrap());
+    let mut output = String::new();
+    while !output.contains(cue) {
+        assert!(stderr.read_line(&mut output).unwrap() > 0, "{output}");
+    }
     let status_path = format!("/proc/{}/status", child.id());
     let catches_ctrl_c = || {
         let status = std::fs::read_to_string(&status_path).unwrap();
@@ -127,7 +120,35 @@ fn ctrl_c_during_the_analysis_prints_the_failure_and_its_seed() {
         .status()
         .unwrap();
 
-    let output = Vec::from_iter(lines).join("\n");
+    stderr.read_to_string(&mut output).unwrap();
+    assert_eq!(child.wait().unwrap().code(), None, "{output}");
+    output
+}
+
+#[test]
+#[cfg_attr(any(as_macos, not(target_os = "linux")), ignore = "needs Linux")]
+fn an_interrupt_prints_a_failure_even_if_no_call_is_stuck() {
+    let interrupt = |variable, cue| {
+        let output = press_ctrl_c("is_stuck_for_a_while", &[variable], cue);
+        assert!(output.contains("... FAILED after"), "{output}");
+        output
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| interrupt("LAB_GRADED=0", "the operation has finished"));
+        scope.spawn(|| interrupt("LAB_GRADED=1", "the operation has begun"));
+        let graded = interrupt("LAB_GRADED=1", "the operation has finished");
+        assert!(!graded.contains("Ctrl-C"), "{graded}");
+    });
+}
+
+#[test]
+#[cfg_attr(
+    any(as_macos, not(target_env = "gnu"), windows),
+    ignore = "needs simulation"
+)]
+fn ctrl_c_during_the_analysis_prints_the_failure_and_its_seed() {
+    let variables = ["LAB_SIM=1", "LAB_SEED=7", "SAMPLE_LIMIT=1"];
+    let output = press_ctrl_c("has_an_endless_analysis", &variables, "analysis has begun");
     for expected in [
         "test took longer than 1 seconds",
         "Sample.Get handler; sleeps at",
@@ -136,7 +157,6 @@ fn ctrl_c_during_the_analysis_prints_the_failure_and_its_seed() {
     ] {
         assert!(output.contains(expected), "{output}");
     }
-    assert_eq!(child.wait().unwrap().code(), None);
 }
 
 #[test]

@@ -50,8 +50,8 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     let mut stuck_calls = StuckCallMonitor::default();
     while wait_for_next_poll(&done, request.options.counts_threads) {
         watchdog::poll_watchdog(limit);
-        if let Some(headline) = stuck_warning::check_for_interrupt() {
-            watchdog::fail_after_interrupt(&headline);
+        if stuck_warning::is_interrupted() {
+            watchdog::fail_after_interrupt();
         }
         let stuck_call = stuck_calls.poll();
         if (stuck_call.is_some() || record::unresponsive_server().is_some())

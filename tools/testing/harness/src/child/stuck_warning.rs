@@ -109,16 +109,13 @@ pub(super) fn interrupt() {
     IS_INTERRUPTED.store(true, Ordering::Relaxed);
 }
 
-/// After an interrupt, returns the headline of the failure.
-pub(super) fn check_for_interrupt() -> Option<String> {
-    if !IS_INTERRUPTED.load(Ordering::Relaxed) {
-        return None;
-    }
-    let cutoff = record::elapsed().saturating_sub(STUCK_WARNING_DELAY);
-    Some(match find_stuck_call(cutoff) {
-        Some(call) => format!("interrupted while {call} was stuck"),
-        None => "interrupted before the test had finished".to_string(),
-    })
+pub(super) fn is_interrupted() -> bool {
+    IS_INTERRUPTED.load(Ordering::Relaxed)
+}
+
+/// Names a call that has been pending for as long as the warning requires, if there is one.
+pub(super) fn current_stuck_call() -> Option<String> {
+    find_stuck_call(record::elapsed().saturating_sub(STUCK_WARNING_DELAY))
 }
 
 /// Names a call that has been pending since `cutoff`, if there is one.

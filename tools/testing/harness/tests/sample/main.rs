@@ -29,7 +29,7 @@ use out_of_scope::{has_a_named_server, has_an_undeclared_server, has_two_groups}
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use slow::{reports_slowly, waits_for_a_stuck_handler, warns_slowly};
+use slow::{is_stuck_for_a_while, reports_slowly, waits_for_a_stuck_handler, warns_slowly};
 use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::fs::File;
@@ -67,7 +67,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 90] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 91] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -92,7 +92,7 @@ const SAMPLE_TESTS: [harness::Test; 90] = sample_tests! {
     has_two_groups has_a_named_server has_an_undeclared_server
     prints_megabytes
     warns_and_fails
-    reports_slowly waits_for_a_stuck_handler warns_slowly
+    is_stuck_for_a_while reports_slowly waits_for_a_stuck_handler warns_slowly
     has_an_endless_analysis
 };
 

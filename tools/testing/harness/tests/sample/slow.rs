@@ -12,6 +12,17 @@ pub fn reports_slowly() {
     sleep(LONG_WAIT);
 }
 
+/// Runs operations that each finish soon after they count as stuck.
+pub fn is_stuck_for_a_while() {
+    loop {
+        let operation = harness::begin_operation("client 1", OpKind::Get("x".to_string()));
+        eprintln!("the operation has begun");
+        sleep(Duration::from_secs(14));
+        operation.returned("");
+        eprintln!("the operation has finished");
+    }
+}
+
 pub fn waits_for_a_stuck_handler() {
     with_stuck_handler(|| ());
 }
