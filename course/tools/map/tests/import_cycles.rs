@@ -81,13 +81,21 @@ fn referenced_paths(module: &ModulePath, source: &str) -> Vec<ModulePath> {
 /// Reads the modules of every crate, keyed by the crate's folder.
 fn read_crates() -> BTreeMap<String, ModuleSources> {
     let mut crates: BTreeMap<String, ModuleSources> = BTreeMap::new();
-    for file in tracked_files(&["*/src/*.rs", ":!course/right", ":!course/checks"]) {
-        let (folder, path) = file.split_once("/src/").expect("the pathspec has src");
+    let files = tracked_files(&["*/src/*.rs", ":!course/right", ":!course/checks"]);
+    for file in &files {
+        let (mut folder, mut path) = file.split_once("/src/").expect("the pathspec has src");
+        // A folder with its own main.rs is a crate too.
+        if let Some((name, rest)) = path.split_once('/')
+            && files.contains(&format!("{folder}/src/{name}/main.rs"))
+        {
+            folder = &file[..file.len() - rest.len()];
+            path = rest;
+        }
         let segments = path.trim_end_matches(".rs").split('/');
         let mut module: ModulePath = segments.map(str::to_string).collect();
         module.pop_if(|name| ["lib", "main", "mod"].contains(&name.as_str()));
         let modules = crates.entry(folder.to_string()).or_default();
-        *modules.entry(module).or_default() += &read_file(&file);
+        *modules.entry(module).or_default() += &read_file(file);
     }
     crates
 }
