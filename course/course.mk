@@ -80,8 +80,9 @@ assessment:
 gradescope:
 	$(ASSESS)-gradescope.zip --gradescope --part $(call QUERY_LAB,part) $(GRADESCOPE)
 
-# FOLDER chooses among several workspaces in the submission. The shell gets the names as variables,
-# because students choose them.
+# FOLDER chooses among several workspaces in the submission. Students choose these names, so
+# neither make nor the shell may expand them.
+unexport HANDIN FOLDER
 open: export OPENED_HANDIN := $(value HANDIN)
 open: export OPENED_FOLDER := $(value FOLDER)
 open:

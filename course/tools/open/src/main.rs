@@ -157,6 +157,7 @@ fn build(solution: &Solution, workspace: &Path) -> Result<Option<String>> {
         .args(["--package", solution.lab.package()])
         .current_dir(workspace)
         .env("CARGO_TARGET_DIR", "target")
+        .env("CARGO_BUILD_BUILD_DIR", "target")
         .env("RUSTC_WRAPPER", wrapper)
         .env("GRADE_EVIDENCE_DIR", evidence.path())
         .output()
