@@ -3,6 +3,7 @@
 use crate::codec::length_prefix::{self, ParsedPrefix};
 use crate::codec::payload::decode_payload;
 use crate::error::{Error, ErrorKind};
+use crate::inspect::describe::Describer;
 use crate::inspect::observer::notify_observer;
 use crate::type_check::fingerprint::Writer;
 use crate::type_check::tracking::{Writers, find_writers};
@@ -15,8 +16,7 @@ const MAX_PREALLOCATED_BYTES: u64 = 4096;
 
 /// The error text for an empty input, which usually means that nothing has been persisted yet.
 const EMPTY_INPUT_MESSAGE: &str = "the input is empty (if it is persisted state or a snapshot, \
-                                   check is_empty() before you decode; if it is a command, Raft \
-                                   applied an entry that has none, such as a placeholder)";
+                                   check is_empty() before you decode)";
 
 /// Decodes a value that must agree with one of `writers`, which describe the types from which a
 /// test has seen these bytes encoded. If there are none, this is one call of [`decode_payload`].
@@ -57,6 +57,7 @@ fn note_other_writers(error: Error, writers: &[Writer<'_>]) -> Error {
 pub(crate) fn checked_payload<'a>(
     bytes: &'a [u8],
     type_name: &'static str,
+    describer: Describer,
 ) -> Result<&'a [u8], Error> {
     let (prefix, payload) = length_prefix::split(bytes);
     let Some(expected_len) = validate_length_prefix(type_name, prefix)? else {
@@ -82,7 +83,7 @@ pub(crate) fn checked_payload<'a>(
             reason,
         ));
     }
-    notify_observer(false, type_name, payload);
+    notify_observer(Some(describer), type_name, payload);
     Ok(payload)
 }
 
@@ -113,6 +114,7 @@ impl DecoderState {
         &mut self,
         reader: &mut dyn Read,
         type_name: &'static str,
+        describer: Describer,
     ) -> Result<bool, Error> {
         let Some(len) = self.read_length_prefix(reader, type_name)? else {
             return Ok(false);
@@ -128,7 +130,7 @@ impl DecoderState {
         if (bytes_read as u64) < len {
             return Err(truncated_value_error(type_name, bytes_read as u64, len));
         }
-        notify_observer(false, type_name, &self.buffer);
+        notify_observer(Some(describer), type_name, &self.buffer);
         self.writers = find_writers(&self.buffer);
         Ok(true)
     }

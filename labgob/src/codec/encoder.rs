@@ -43,7 +43,7 @@ pub(crate) fn finish_value(
 ) -> Result<(), Error> {
     let type_name = output.layout.type_name;
     result.map_err(|error| unsupported_type_error(type_name, *error))?;
-    notify_observer(true, type_name, output.payload());
+    notify_observer(None, type_name, output.payload());
     let bytes = &mut output.bytes;
     let mut prefix_buffer = [0; MAX_PREFIX_BYTES];
     match length_prefix::encode(bytes.len() as u64 - 1, &mut prefix_buffer) {
@@ -82,7 +82,7 @@ pub(crate) fn write_value(
     let type_name = buffer.layout.type_name;
     let payload = buffer.payload();
     result.map_err(|error| unsupported_type_error(type_name, *error))?;
-    notify_observer(true, type_name, payload);
+    notify_observer(None, type_name, payload);
     record_writer(payload, buffer.writer());
     let mut prefix_buffer = [0; MAX_PREFIX_BYTES];
     let prefix = length_prefix::encode(payload.len() as u64, &mut prefix_buffer);

@@ -49,6 +49,33 @@ pub fn describe<T: Deserialize<'static>>(bytes: &[u8]) -> String {
     describe_with(bytes, can_decode::<T>)
 }
 
+/// Inspects the encoded values of one type, for code that cannot name that type.
+#[doc(hidden)]
+#[derive(Clone, Copy)]
+pub struct Describer(DecodeFn);
+
+impl Describer {
+    /// Creates the describer of `T`.
+    pub fn of<T: Deserialize<'static>>() -> Describer {
+        Describer(can_decode::<T>)
+    }
+
+    /// Like [`describe`], for a value without its length prefix.
+    pub fn describe(self, payload: &[u8]) -> String {
+        describe_with(&with_empty_prefix(payload), self.0)
+    }
+
+    /// Like [`outline`], for a value without its length prefix.
+    pub fn outline(self, payload: &[u8]) -> Outline {
+        outline_with(&with_empty_prefix(payload), self.0)
+    }
+}
+
+/// Adds the length prefix that an inspector skips. Its value does not matter.
+fn with_empty_prefix(payload: &[u8]) -> Vec<u8> {
+    [&[0], payload].concat()
+}
+
 fn describe_with(bytes: &[u8], decode: DecodeFn) -> String {
     let mut inspector = inspect_value(bytes, decode, &|| ValueInspector {
         budget: MAX_DESCRIPTION_BYTES,

@@ -3,11 +3,19 @@
 //! One is for any program or test. The test harness has another, with which it sees the commands
 //! and snapshots that a key/value server applies, and lets the simulator switch threads.
 
+use crate::inspect::describe::Describer;
+use std::cell::Cell;
 use std::panic::Location;
 use std::sync::OnceLock;
 
 static OBSERVER: OnceLock<fn(&Conversion<'_>)> = OnceLock::new();
 static HARNESS_OBSERVER: OnceLock<fn(&Conversion<'_>)> = OnceLock::new();
+
+thread_local! {
+    /// The describer of the value that this thread is passing to the harness's observer, if it is
+    /// about to decode that value. [`Conversion`] is public, and so cannot gain a field for it.
+    static DESCRIBER: Cell<Option<Describer>> = const { Cell::new(None) };
+}
 
 /// A value that was just encoded, or is about to be decoded.
 #[derive(Clone, Copy, Debug)]
@@ -34,15 +42,27 @@ pub fn set_harness_observer(observer: fn(&Conversion<'_>)) {
     HARNESS_OBSERVER.get_or_init(|| observer);
 }
 
-/// Passes a conversion to the observers, if there are any.
+/// Inside the harness's observer, returns the describer of the value that is about to be decoded.
+/// Returns `None` for a value that was encoded.
+#[doc(hidden)]
+pub fn observed_describer() -> Option<Describer> {
+    DESCRIBER.get()
+}
+
+/// Passes a conversion to the observers, if there are any. Only a value that is about to be decoded
+/// has a `describer`.
 ///
 /// This must not be inlined. In a crate that is instrumented for the simulator, reading the
 /// observer would become a preemption point.
 #[inline(never)]
 #[track_caller]
-pub(crate) fn notify_observer(is_encoding: bool, type_name: &'static str, payload: &[u8]) {
+pub(crate) fn notify_observer(
+    describer: Option<Describer>,
+    type_name: &'static str,
+    payload: &[u8],
+) {
     let conversion = Conversion {
-        is_encoding,
+        is_encoding: describer.is_none(),
         type_name,
         payload,
         caller: Location::caller(),
@@ -51,6 +71,7 @@ pub(crate) fn notify_observer(is_encoding: bool, type_name: &'static str, payloa
         observer(&conversion);
     }
     if let Some(observer) = HARNESS_OBSERVER.get() {
+        DESCRIBER.set(describer);
         observer(&conversion);
     }
 }

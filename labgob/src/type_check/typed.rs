@@ -4,6 +4,7 @@ use crate::codec::decoder::checked_payload;
 use crate::codec::encoder::{begin_value, finish_value};
 use crate::codec::payload::decode_payload;
 use crate::error::Error;
+use crate::inspect::describe::Describer;
 use crate::type_check::fingerprint::{Fingerprint, Layout, Writer};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -59,7 +60,7 @@ impl TypedBytes {
     /// [`Mismatch`](crate::ErrorKind::Mismatch) if the result would not be the encoded value.
     #[track_caller]
     pub fn decode<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        let payload = checked_payload(&self.bytes, type_name::<T>())?;
+        let payload = checked_payload(&self.bytes, type_name::<T>(), Describer::of::<T>())?;
         decode_payload(payload, self.writer())
     }
 

@@ -31,6 +31,7 @@ pub fn drop_oldest_if_requested() {
             events.snapshot_transfers.drop_oldest_percent(percent);
             events.start_calls.drop_oldest_percent(percent);
             events.service_events.drop_oldest_percent(percent);
+            events.decoded_values.drop_oldest_percent(percent);
         }),
         _ => eprintln!("warning: ignoring {DROP_ENV_VAR}, which must be like \"rpcs 50\""),
     }
