@@ -868,11 +868,9 @@ fn a_diagnosis_names_only_the_inferred_meanings_that_it_needs() {
         assert!(!read.assumptions.is_empty(), "{renamed}");
         let check = |analysis: &Analysis<'_>| first_safety_violation(&CheckerInput::new(analysis));
         let result = check(&Analysis::new(&read)).unwrap();
-        result.with_assumptions(&read, check).diagnosis.to_string()
+        result.with_assumptions(&read, check).diagnosis.assumptions
     };
-    let note = "\n  note: this assumes that in Raft.RequestVote, `thing` is term\n";
-    let text = diagnose("term");
-    assert!(text.contains(note), "{text}");
-    let text = diagnose("last_log_index");
-    assert!(!text.contains("assumes"), "{text}");
+    let note = "this assumes that in Raft.RequestVote, `thing` is term";
+    assert_eq!(diagnose("term").as_deref(), Some(note));
+    assert_eq!(diagnose("last_log_index"), None);
 }

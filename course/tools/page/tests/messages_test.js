@@ -63,7 +63,7 @@ async function testFailingOperationsRpcs() {
   const pane = document.getElementById("event-list");
   check("a long row wraps within the pane", pane.scrollWidth <= pane.clientWidth);
   eventRow.remove();
-  check("the trace has its notes", trace.includes("when it replied, server 0 had"));
+  check("no note infers what a server received", !trace.includes("seen to receive"));
 }
 
 function testHandlerThatNeverReturns() {

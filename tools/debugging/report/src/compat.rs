@@ -177,3 +177,25 @@ impl EventHistory {
         self.list_executed_code(is_diagnosed, failed_segment, list_functions);
     }
 }
+
+impl Failure {
+    #[doc(hidden)]
+    #[deprecated(note = "use `shorten_for_terminal`")]
+    pub fn shorten_details(&mut self) {
+        while self.details.lines().count() > 2 && self.remove_last_detail() {}
+    }
+}
+
+impl EventHistory {
+    #[doc(hidden)]
+    #[deprecated(note = "use `shorten_for_terminal`")]
+    pub fn trim_events(&mut self, max_lines: usize) {
+        crate::line_limit::cut_events(self, |_| true, max_lines);
+    }
+
+    #[doc(hidden)]
+    #[deprecated(note = "use `shorten_for_terminal`")]
+    pub fn limit_event_lines(&mut self, max_lines: usize) {
+        crate::line_limit::cut_events(self, |_| true, max_lines);
+    }
+}

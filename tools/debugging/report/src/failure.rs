@@ -9,7 +9,7 @@
 //!   help: what to check
 //! ```
 
-use crate::analysis::diagnosis::{DIAGNOSIS_PREFIX, Diagnosis, MAX_HELP_LINES};
+use crate::analysis::diagnosis::{DIAGNOSIS_PREFIX, Diagnosis};
 use crate::analysis::text::wrap_line;
 use crate::event_history::{EventHistory, ExecutedCode, Mistake};
 use serde::{Deserialize, Serialize};
@@ -26,16 +26,8 @@ pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
 /// The start of a line that names a bug that the failure is not about.
 const ALSO_SEEN_PREFIX: &str = "Also seen: ";
 
-/// The text that is printed instead of a diagnosis if a Get returned a wrong result and no checker
-/// found the cause.
-const SUSPECTED_SERVICE_HINT: &str = "  note: the RPCs between the servers show no bug in Raft
-  help: look in kvraft first, and then at the messages that Raft sends on the apply channel";
-
-/// The start of a line in which a test's message says what to check.
-const HELP_PREFIX: &str = "  help: ";
-
-/// How many lines of details a test's message keeps next to a diagnosis.
-const MAX_DETAIL_LINES: usize = 2;
+/// The start of a line that says what to check.
+pub(crate) const HELP_PREFIX: &str = "  help: ";
 
 /// The length at which a [`Failure::label`] is cut off, because a headline can have any length.
 const MAX_LABEL_CHARS: usize = 400;
@@ -199,8 +191,8 @@ impl Failure {
 
     fn set_diagnosis(&mut self, diagnosis: Option<&Diagnosis>) {
         self.diagnosis = diagnosis.map(Explanation::from);
-        if let Some(assumptions) = diagnosis.and_then(|one| one.long_assumptions.as_ref()) {
-            self.appendix = join_parts(&[assumptions, &self.appendix]);
+        if let Some(note) = diagnosis.and_then(|one| one.assumptions.as_ref()) {
+            self.appendix = join_parts(&[&wrap_line("  note: ", note), &self.appendix]);
         }
     }
 
@@ -212,18 +204,6 @@ impl Failure {
     /// Adds a line after the other notes.
     pub fn add_note(&mut self, line: &str) {
         self.notes = join_parts(&[&self.notes, line]);
-    }
-
-    /// Keeps only the first details, because a diagnosis says more than the rest. The test's help
-    /// is kept as far as the diagnosis leaves room for it.
-    pub fn shorten_details(&mut self) {
-        let is_help = |line: &&str| line.starts_with(HELP_PREFIX);
-        let body = self.diagnosis.as_ref().map_or("", |one| &one.body);
-        let room = MAX_HELP_LINES.saturating_sub(body.lines().filter(is_help).count());
-        let first_lines = self.details.lines().take(MAX_DETAIL_LINES);
-        let mut kept = Vec::from_iter(first_lines.filter(|line| !is_help(line)));
-        kept.extend(self.details.lines().filter(is_help).take(room));
-        self.details = kept.join("\n");
     }
 
     /// Removes the last detail that is not the test's help, but never the first. Returns whether
@@ -247,8 +227,8 @@ impl Failure {
         if self.diagnosis.is_none() {
             self.set_diagnosis(history.diagnosis.as_ref());
         }
-        if self.diagnosis.is_none() && history.suspects_service {
-            self.hint = SUSPECTED_SERVICE_HINT.to_string();
+        if !history.shows_naming_advice {
+            self.appendix = join_parts(&[&self.appendix, &history.naming_advice]);
         }
         if let Some(note) = &history.note {
             self.notes = join_parts(&[&self.notes, &wrap_line("  note: ", note)]);
@@ -342,19 +322,6 @@ mod tests {
     }
 
     #[test]
-    fn layer_to_look_in_comes_before_the_details() {
-        let mut failure = Failure::new(FailureKind::Check, "wrong value\n  a fact");
-        failure.add_findings(&EventHistory {
-            suspects_service: true,
-            ..EventHistory::default()
-        });
-        assert_eq!(
-            failure.to_string(),
-            format!("wrong value\n{SUSPECTED_SERVICE_HINT}\n{DETAILS_HEADING}\n  a fact")
-        );
-    }
-
-    #[test]
     fn failure_with_a_diagnosis_gets_no_second_one() {
         let mut failure = Failure::new(FailureKind::Timeout, "too long\n  a stuck call")
             .with_diagnosis(Some(&diagnosis("lock held")));
@@ -369,28 +336,11 @@ mod tests {
     }
 
     #[test]
-    fn diagnosis_and_test_have_three_help_lines_together() {
-        let shorten = |diagnosis: Diagnosis| {
-            let mut failure = Failure::new(FailureKind::Check, "a\n  help: x\n  help: y")
-                .with_diagnosis(Some(&diagnosis));
-            failure.shorten_details();
-            let text = failure.to_string();
-            String::from_iter(text.lines().filter_map(|l| l.strip_prefix(HELP_PREFIX)))
-        };
-        let two_helps = diagnosis("d").help("1").help("2");
-        assert_eq!(shorten(two_helps.clone()), "12x");
-        assert_eq!(shorten(two_helps.help("3").help("4")), "123");
-    }
-
-    #[test]
-    fn long_assumptions_take_one_line_and_are_in_the_appendix() {
-        let note = format!("this assumes that {}", ["`era` is term"; 9].join(", "));
-        let diagnosis = diagnosis("d").with_assumptions(note);
+    fn assumptions_are_only_in_the_appendix() {
+        let diagnosis = diagnosis("d").with_assumptions("this assumes that".to_string());
         let failure = Failure::default().with_diagnosis(Some(&diagnosis));
-        assert_eq!(failure.appendix.matches("`era`").count(), 9);
-        let body = failure.diagnosis.unwrap().body;
-        assert!(body.starts_with("  note: this assumes that"), "{body}");
-        assert_eq!(body.lines().nth(1), Some("  rule: a rule"));
+        assert_eq!(failure.appendix, "  note: this assumes that");
+        assert_eq!(failure.diagnosis.unwrap().body, "  rule: a rule");
     }
 
     #[test]

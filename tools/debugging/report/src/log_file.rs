@@ -25,7 +25,7 @@ pub(crate) fn format_log_file(
     }
     text += &dropped_lines_note(log.dropped, "before these");
 
-    let mut test_lines = test_event_lines(analysis).into_iter().peekable();
+    let mut test_lines = test_event_lines(analysis, input).into_iter().peekable();
     for (line, dropped_before) in &log.lines {
         while let Some(test_line) = test_lines.next_if(|test_line| test_line.at <= line.at) {
             text += &format!("{test_line}\n");
@@ -52,8 +52,8 @@ fn dropped_lines_note(count: u64, position: &str) -> String {
     }
 }
 
-/// Returns log lines for the test's operations and faults, in chronological order.
-fn test_event_lines(analysis: &Analysis<'_>) -> Vec<LogLine> {
+/// Returns log lines for the test's operations, faults and commands, in chronological order.
+fn test_event_lines(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Vec<LogLine> {
     let mut lines = Vec::new();
     for event in analysis.servers.lives.iter() {
         let text = if event.is_up { "starts" } else { "crashes" };
@@ -92,6 +92,12 @@ fn test_event_lines(analysis: &Analysis<'_>) -> Vec<LogLine> {
                 None => format!("{who}: {what} returns"),
             };
             lines.push(client_line(*returned_at, text));
+        }
+    }
+    if let Some(commands) = &input.story.commands {
+        for (at, text) in commands.all_rows() {
+            let server = LogSource::Server(commands.server);
+            lines.push(new_log_line(at, server, "decoded", text));
         }
     }
     lines.sort_by_key(|line| line.at);

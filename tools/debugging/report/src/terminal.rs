@@ -17,8 +17,9 @@ const MAX_IDLE_TIME_OF_SLOW_TEST: Duration = Duration::from_secs(10);
 /// The number of pending operations that are listed individually.
 const MAX_LISTED_PENDING_OPERATIONS: usize = 12;
 
-/// The number of events besides the evidence that are shown for a hang or a panic.
-const MAX_EVENTS_IN_SHORT_LIST: usize = 3;
+/// The start of the line above the events, with the line break before it.
+#[doc(hidden)]
+pub const EVENTS_HEADING: &str = "\nWhat happened before";
 
 /// Lists the current test's pending operations, oldest first, followed by those that completed most
 /// recently. This shows where a hanging test is stuck.
@@ -85,8 +86,8 @@ fn progress_advice(idle_time: Duration) -> String {
     }
 }
 
-/// Formats the trace of the operation that went wrong, and the event history as a list with times.
-/// Returns "" if there is neither.
+/// Formats the trace of the operation that went wrong, the commands for its key, and the event
+/// history as a list with times. Returns "" if there is none of these.
 ///
 /// If `debug_command` is the result of `SimulatedRun::debug_command`, the
 /// text is followed by a command that stops in a debugger at the most relevant event.
@@ -98,37 +99,12 @@ pub fn format_event_history(
     if history.events.is_empty() && history.trace.is_none() {
         return String::new();
     }
-    let mut text = match &history.trace {
-        Some(trace) => format!("\n{trace}"),
-        None => String::new(),
-    };
-    let advice = format_advice(analysis, history, debug_command);
-    let used_lines = text.matches('\n').count() + advice.matches('\n').count();
-    let events = select_events(history, used_lines);
-    text += &format_events(history, &events);
+    let mut text = format_evidence(history);
     if std::env::var_os(VERIFY_ENV_VAR).is_some() {
-        text += &match verify_events(analysis, history, &events) {
+        text += &match verify_printed_events(analysis, history) {
             Ok(count) => format!("\nverified events: {count}"),
             Err(problem) => format!("\nunfaithful events: {problem}"),
         };
-    }
-    text + &advice
-}
-
-/// Formats the lines after the events, which are about unreadable RPCs and the debugger.
-fn format_advice(
-    analysis: &Analysis<'_>,
-    history: &EventHistory,
-    debug_command: Option<&str>,
-) -> String {
-    let mut text = String::new();
-    if history.needs_naming_hints {
-        text += "\nSome RPCs are partly unclear, so fewer bugs can be diagnosed. See \
-                 docs/reference/diagnoses.md.";
-        for gap in &analysis.gaps {
-            text += "\n";
-            text += &wrap_line("  ", &format!("{gap}."));
-        }
     }
     // Stop at the cause, or else at the trace's main request, or else at the last event.
     let events = history.events.iter().chain(&history.main_request);
@@ -137,82 +113,39 @@ fn format_advice(
         && let (Some(server), Some(command)) = (event.server, debug_command)
     {
         text += &format!("\n  debugger: {command}");
-        if event.is_cause || !history.are_events_hidden {
+        if event.is_cause || !history.are_events_hidden || history.trace.is_some() {
             text += &format!(" AT={} SERVER={server}", format_seconds(event.at));
         }
     }
     text
 }
 
-/// Compares what [`format_event_history`] prints with the recording.
-#[cfg(test)]
+/// Formats the trace, the commands, the events and the advice on names. Each starts with a line
+/// break.
+pub(crate) fn format_evidence(history: &EventHistory) -> String {
+    let mut text = String::new();
+    if let Some(trace) = &history.trace {
+        text += &format!("\n{trace}");
+    }
+    if let Some(commands) = history.printed_commands() {
+        text += &format!("\n{commands}");
+    }
+    text += &format_events(history, &history.printed_events());
+    if history.shows_naming_advice && !history.naming_advice.is_empty() {
+        text += &format!("\n{}", history.naming_advice);
+    }
+    text
+}
+
+/// Compares the trace and the printed events with the recording. Returns the number of recorded
+/// events that they have to account for.
 pub(crate) fn verify_printed_events(
     analysis: &Analysis<'_>,
     history: &EventHistory,
 ) -> Result<usize, String> {
-    verify_events(analysis, history, &select_events(history, 0))
-}
-
-/// Compares the trace and the printed `events` with the recording. Returns the number of recorded
-/// events that they have to account for.
-fn verify_events(
-    analysis: &Analysis<'_>,
-    history: &EventHistory,
-    events: &[&Event],
-) -> Result<usize, String> {
-    let omitted_count = history.count_omitted(events).lower_bound();
-    verify(analysis, history, events, omitted_count)
-}
-
-/// Returns the events for the terminal, which always include the evidence. A list that is not short
-/// shares its lines with the trace and the advice, which take `used_lines`.
-fn select_events(history: &EventHistory, used_lines: usize) -> Vec<&Event> {
-    if history.are_events_hidden {
-        return Vec::new();
-    }
-    let mut events = Vec::from_iter(history.listed_events());
-    let Some(max_lines) = history.max_event_lines else {
-        return events;
-    };
-    let required_count = events.iter().filter(|event| event.is_required()).count();
-    let min_other_count = match history.evidence().next() {
-        Some(_) => 1,
-        None => MAX_EVENTS_IN_SHORT_LIST,
-    };
-    let is_too_long = |events: &[&Event]| {
-        let line_count = format_events(history, events).matches('\n').count();
-        if history.is_list_short {
-            line_count > max_lines || events.len() > required_count + MAX_EVENTS_IN_SHORT_LIST
-        } else {
-            used_lines + line_count > max_lines && events.len() > required_count + min_other_count
-        }
-    };
-    while is_too_long(&events)
-        && let Some(position) = find_least_useful(history, &events)
-    {
-        events.remove(position);
-    }
-    events
-}
-
-/// Returns the position of the event to leave out next. In a short list, that is the oldest.
-/// Otherwise, it is the oldest that differs from a later one only in its numbers, if there is one.
-/// Faults go last, because each takes one line and explains the events after it.
-fn find_least_useful(history: &EventHistory, events: &[&Event]) -> Option<usize> {
-    let mut optional = (0..events.len()).filter(|position| !events[*position].is_required());
-    if history.is_list_short {
-        return optional.next();
-    }
-    let words = |event: &Event| event.description.replace(char::is_numeric, "");
-    optional.min_by_key(|position| {
-        let event = events[*position];
-        let is_fault = matches!(
-            event.anchor,
-            Anchor::Cluster | Anchor::Network | Anchor::Start(_) | Anchor::Crash(_)
-        );
-        let mut later = events[position + 1..].iter();
-        (is_fault, later.all(|other| words(other) != words(event)))
-    })
+    let events = history.printed_events();
+    let omitted_count = history.count_omitted(&events).lower_bound();
+    verify(analysis, history, &events, omitted_count)
 }
 
 fn format_events(history: &EventHistory, events: &[&Event]) -> String {
@@ -238,7 +171,7 @@ fn format_events(history: &EventHistory, events: &[&Event]) -> String {
 
 /// Returns the line above the events, which explains the notation that they use.
 fn format_heading(history: &EventHistory, events: &[&Event]) -> String {
-    let mut heading = "\nWhat happened before".to_string();
+    let mut heading = EVENTS_HEADING.to_string();
     if let (Some(server), Some(begin)) = (history.suspect_server(), history.begin()) {
         heading += &format!(" on server {server}, from {}", format_time(begin));
     }
@@ -264,44 +197,6 @@ fn format_heading(history: &EventHistory, events: &[&Event]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::analysis::test_fixtures::recording_from_script;
-
-    #[test]
-    fn repeats_are_left_out_first_and_then_the_oldest_but_never_evidence() {
-        let mut recording = recording_from_script("10 apply 1 1 a");
-        recording.focus = Some(record::Focus::Mark(0));
-        let template = crate::event_history(&Analysis::new(&recording), false).events[0].clone();
-        let event = |anchor, text: &str| {
-            let mut event = template.clone();
-            event.anchor = anchor;
-            event.description = text.to_string();
-            event.is_evidence = text == "evidence";
-            event
-        };
-        let events = vec![
-            event(Anchor::Role(0), "evidence"),
-            event(Anchor::Cluster, "fault"),
-            event(Anchor::Role(0), "old"),
-            event(Anchor::Role(0), "reply 1"),
-            event(Anchor::Role(0), "reply 22"),
-        ];
-        let mut history = EventHistory {
-            events,
-            ..EventHistory::default()
-        };
-        // The heading takes one line.
-        for (room, expected) in [
-            (6, "evidence, fault, old, reply 1, reply 22"),
-            (5, "evidence, fault, old, reply 22"),
-            (4, "evidence, fault, reply 22"),
-            (0, "evidence, fault"),
-        ] {
-            history.trim_events(room + 1);
-            let events = select_events(&history, 1);
-            let texts = Vec::from_iter(events.iter().map(|event| event.description.as_str()));
-            assert_eq!(texts.join(", "), expected);
-        }
-    }
 
     #[test]
     fn make_cost_is_suggested_only_while_operations_complete() {

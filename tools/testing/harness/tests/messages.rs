@@ -219,7 +219,7 @@ fn diagnosis_in_real_time_shows_no_call_sites() {
 
 #[test]
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
-fn report_and_grader_get_the_same_diagnosis_as_the_terminal() {
+fn report_and_grader_get_the_advice_that_the_terminal_leaves_out() {
     let test = "forgets_its_vote";
     let binary = SampleBinaryCopy::create();
     let output = simulate(&binary, test);
@@ -228,7 +228,12 @@ fn report_and_grader_get_the_same_diagnosis_as_the_terminal() {
     let report = output.read_html_report();
     let (_, message_json) = report.split_once("\"message\":").unwrap();
     let mut values = serde_json::Deserializer::from_str(message_json).into_iter::<String>();
-    assert_eq!(diagnosis_in(&values.next().unwrap().unwrap()), in_terminal);
+    let message = values.next().unwrap().unwrap();
+    let in_full = diagnosis_in(&message);
+    // The terminal has no room for the rule and the second help.
+    let is_advice = |line: &&str| line.starts_with("  rule: ") || line.contains("help: check and");
+    let kept = Vec::from_iter(in_full.lines().filter(|line| !is_advice(line)));
+    assert_eq!(kept.join("\n"), in_terminal);
 
     let graded_run = TestRun {
         launch: sample_command(&[]).into(),
@@ -244,7 +249,7 @@ fn report_and_grader_get_the_same_diagnosis_as_the_terminal() {
     };
     let failure = harness::run_test(graded_run, &mut |_| {}).unwrap_err();
     // A graded run is not replayed, so it cannot list the code that ran.
-    let (summary, list) = in_terminal.split_once("  code that ran").unwrap();
+    let (summary, list) = in_full.split_once("  code that ran").unwrap();
     let (_, events) = list.split_once(")\n").unwrap();
     assert_eq!(
         diagnosis_in(&failure.to_string()),

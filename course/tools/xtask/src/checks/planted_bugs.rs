@@ -27,7 +27,10 @@ const DIAGNOSIS_PREFIX: &str = "Why: ";
 const VERIFIED_PREFIX: &str = "verified events: ";
 const UNFAITHFUL_PREFIX: &str = "unfaithful events: ";
 /// The starts of the notes that say what the lab does not know.
-const CAVEATS: [&str; 2] = ["this assumes that", "this run does not clear Raft"];
+const CAVEATS: [&str; 2] = [
+    "either Raft or the key/value service",
+    "either Raft did not deliver",
+];
 
 pub fn check_sample(context: &Context<'_>) -> Result<()> {
     check(context, 1, SAMPLE_SEED_COUNT)

@@ -2,7 +2,7 @@
 
 use crate::analysis::citation::Citation;
 use crate::analysis::safety::relevance::Relevance;
-use crate::analysis::text::{MAX_LINE_WIDTH, format_time, wrap_line};
+use crate::analysis::text::{format_time, wrap_line};
 
 use std::fmt;
 use std::time::Duration;
@@ -11,13 +11,7 @@ use std::time::Duration;
 pub const DIAGNOSIS_PREFIX: &str = "Why: ";
 
 /// The number of `help:` lines that a failure shows.
-pub(crate) const MAX_HELP_LINES: usize = 3;
-
-const NOTE_PREFIX: &str = "  note: ";
-
-/// The note that stands for assumptions that do not fit on one line.
-const BRIEF_ASSUMPTIONS_NOTE: &str =
-    "this assumes that the lab guessed your RPCs' fields correctly; see the failure report";
+const MAX_HELP_LINES: usize = 3;
 
 /// An explanation of why a test failed. It is displayed like a compiler error:
 ///
@@ -42,8 +36,8 @@ pub struct Diagnosis {
     supplied_lines: Vec<String>,
     /// Facts that have no particular time.
     pub(crate) notes: Vec<String>,
-    /// The inferred meanings on which the diagnosis rests, if they are too long for a note.
-    pub(crate) long_assumptions: Option<String>,
+    /// The inferred meanings on which the diagnosis rests.
+    pub(crate) assumptions: Option<String>,
     /// The rule that was violated. It is the same for all solutions with this bug.
     pub(crate) rule: &'static str,
     /// The possible causes that fit the evidence, with the likeliest first.
@@ -87,7 +81,7 @@ impl Diagnosis {
             last_seen: None,
             supplied_lines: Vec::new(),
             notes: Vec::new(),
-            long_assumptions: None,
+            assumptions: None,
             rule,
             help: Vec::new(),
             persist_help: None,
@@ -143,14 +137,11 @@ impl Diagnosis {
         self
     }
 
-    /// Adds the note that names the inferred meanings on which the diagnosis rests. If it is longer
-    /// than a line, only the log and the failure report have all of it.
+    /// Sets the note that names the inferred meanings on which the diagnosis rests. Only the log and
+    /// the failure report show it.
     pub fn with_assumptions(mut self, note: String) -> Diagnosis {
-        if NOTE_PREFIX.len() + note.chars().count() <= MAX_LINE_WIDTH {
-            return self.note(note);
-        }
-        self.long_assumptions = Some(wrap_line(NOTE_PREFIX, &note));
-        self.note(BRIEF_ASSUMPTIONS_NOTE.to_string())
+        self.assumptions = Some(note);
+        self
     }
 
     /// Adds a `help:` line, which names a possible cause. A duplicate is ignored. Only the first
@@ -227,7 +218,7 @@ impl fmt::Display for Diagnosis {
         let mut lines = vec![format!("{DIAGNOSIS_PREFIX}{}", self.summary)];
         lines.extend_from_slice(&self.supplied_lines);
         for note in &self.notes {
-            lines.push(wrap_line(NOTE_PREFIX, note));
+            lines.push(wrap_line("  note: ", note));
         }
         lines.push(wrap_line("  rule: ", self.rule));
         for help in self.help.iter().take(MAX_HELP_LINES) {
@@ -235,13 +226,13 @@ impl fmt::Display for Diagnosis {
         }
         if let Some(layer) = self.layer {
             let code = match layer {
-                Layer::Raft => "Raft (raft/src), not the key/value service",
+                Layer::Raft => "Raft (raft/src)",
                 Layer::Server => "the key/value server (kvraft/src/server.rs)",
                 Layer::ReadPath => {
                     "the Get handler in kvraft/src/server.rs, and any lease or ReadIndex in Raft"
                 }
                 Layer::Clerk => "the clerk (kvraft/src/client.rs)",
-                Layer::Service => "the key/value service (kvraft/src), not Raft",
+                Layer::Service => "the key/value service (kvraft/src)",
             };
             lines.push(format!("  look in: {code}"));
         }

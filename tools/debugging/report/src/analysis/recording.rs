@@ -47,6 +47,8 @@ pub struct Recording {
     pub(crate) end: Duration,
     /// The server whose `get_state()` never returned, and the time of that call.
     pub(crate) unresponsive: Option<(usize, Duration)>,
+    /// The servers on which a handler of the service was waiting for a lock at the end.
+    pub(crate) locked_out_handlers: Vec<usize>,
     /// Why the servers' events and the RPCs were left out, if they were.
     pub(crate) out_of_scope: Option<record::OutOfScope>,
 }
@@ -179,6 +181,7 @@ impl Recording {
         Recording {
             servers: self.servers.clone(),
             incarnations: self.incarnations.clone(),
+            locked_out_handlers: self.locked_out_handlers.clone(),
             rpcs: self.rpcs[self.rpcs.partition_point(|rpc| rpc.sent < start)..].to_vec(),
             lacks_early_rpcs: true,
             coverage,

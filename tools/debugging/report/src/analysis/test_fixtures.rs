@@ -9,6 +9,7 @@
 //! | `5 start 1 7 x 2` | On server 1, `start` returns index 7 and term 2 for command x. |
 //! | `9 apply 1 7 x` | Server 1 applies command x at index 7. |
 //! | `9 executes 1 x1` | The key/value server 1 decodes the command x1. |
+//! | `9 executes 1 x1 elsewhere` | It does so on another thread. |
 //! | `9 encodes 1 s`, `9 restores 1 s` | That server encodes or decodes the snapshot s. |
 //! | `9 takes 1 7` | The service of server 1 in part 2D calls `snapshot` with index 7. |
 //! | `9 delivers 1 7` | That service receives a snapshot up to index 7. |
@@ -23,9 +24,9 @@
 //! | `12 0>1 append 3 6/2 yes` | Server 0 sends AppendEntries to server 1 in term 3. |
 //! | `500*30+2 0>1 vote 4++ 1/1 no` | 30 RPCs, 2 ms apart, in terms 4, 5, ... (`--` counts down). |
 //!
-//! An RPC is `vote`, `append` or `snapshot`. `6/2` is the index and term of its last, previous or
-//! last included entry. By default the request arrives at once, the handler returns 1 ms later, and
-//! the reply arrives after another 1 ms. These options may follow:
+//! An RPC is `vote`, `append`, `snapshot` or `unknown`. `6/2` is the index and term of its last,
+//! previous or last included entry. By default the request arrives at once, the handler returns 1 ms
+//! later, and the reply arrives after another 1 ms. These options may follow:
 //!
 //! | option | meaning |
 //! | --- | --- |
@@ -185,7 +186,10 @@ fn parse_service_event(at: Duration, words: &[&str]) -> ServiceEvent {
     ServiceEvent {
         at,
         server: parse_number(words[1]),
-        thread: std::thread::current().id(),
+        thread: match words.get(3) {
+            Some(_) => std::thread::spawn(|| ()).thread().id(),
+            None => std::thread::current().id(),
+        },
         is_encoding: words[0] == "encodes",
         type_name,
         digest: digest(words[2].as_bytes()),
@@ -225,6 +229,7 @@ fn parse_rpc(sent: Duration, words: &[&str]) -> RaftRpc {
         kind: match kind {
             "vote" => RpcKind::Vote,
             "append" => RpcKind::Append,
+            "unknown" => RpcKind::Unknown,
             _ => RpcKind::Snapshot,
         },
         term: Some(parse_number(term)),

@@ -3,7 +3,7 @@
 use super::EventHistory;
 use super::event::{Anchor, Event};
 use super::story::topic;
-use super::wording::{describe_first_decode, describe_last_persist, describe_wakeup, rpc_id};
+use super::wording::{describe_first_decode, describe_persist, describe_wakeup, rpc_id};
 use record::{CallSite, Focus};
 
 /// The number of callers that are shown for an RPC or a send on the apply channel.
@@ -12,6 +12,9 @@ const MAX_SEND_CALLERS: usize = 1;
 /// The number of callers that are shown for a persist, a wakeup or a call of labgob. These usually
 /// go through a helper or two, which say nothing about the reason for the call.
 const MAX_HELPER_CALLERS: usize = 3;
+
+const LAST_SAVE: &str = "persisted for the last time before its crash";
+const FIRST_SAVE: &str = "persisted for the first time after its restart";
 
 /// Formats a call site with at most the given number of callers, if its place is known.
 pub type CallSiteFormatter = fn(&CallSite, usize) -> Option<String>;
@@ -70,8 +73,16 @@ impl EventHistory {
             match (event.anchor, event.server) {
                 (Anchor::Start(server), _) => {
                     let persist = record::last_persist_before_restart(server, event.at);
-                    calls.extend(persist.map(|persist| describe_last_persist(server, persist)));
-                    calls.extend(describe_first_decode(server, event.at));
+                    calls.extend(
+                        persist.map(|persist| describe_persist(server, persist, LAST_SAVE)),
+                    );
+                    let read = describe_first_decode(server, event.at);
+                    // A save before that read overwrites what the server was to restore.
+                    let mut saves = record::persists_of(server).into_iter();
+                    let save = saves.find(|save| save.at >= event.at);
+                    let save = save.filter(|save| read.as_ref().is_none_or(|r| save.at < r.at));
+                    calls.extend(save.map(|save| describe_persist(server, save, FIRST_SAVE)));
+                    calls.extend(read);
                 }
                 (Anchor::Focus(Focus::Mark(id)), Some(server)) if event.is_cause => {
                     // The reader may have been woken by one of the test's threads instead.

@@ -26,6 +26,10 @@ pub(crate) struct Event {
     pub(crate) is_evidence: bool,
     /// Whether the event is shown although it is not evidence, as the last snapshot is.
     pub(super) is_pinned: bool,
+    /// Whether the event is usual traffic, such as an RPC that succeeded.
+    pub(crate) is_healthy: bool,
+    /// Whether the terminal has no room for the event.
+    pub(crate) is_cut: bool,
     /// Whether this event is the root cause of the failure, which the test noticed only later.
     pub(crate) is_cause: bool,
     /// The number of the RPC whose handler the event is about, if any.
@@ -78,6 +82,8 @@ impl Event {
             index: None,
             is_evidence: false,
             is_pinned: false,
+            is_healthy: false,
+            is_cut: false,
             is_cause: false,
             handled_rpc: None,
             called_function: None,

@@ -6,7 +6,7 @@
 use super::event::{Anchor, Event};
 use super::subject::Subject;
 use super::summary::Summary;
-use super::wording::{Detail, describe, describe_all};
+use super::wording::{Detail, describe, describe_entry};
 use crate::analysis::citation::{CitableRpc, Citation, Entry};
 use crate::analysis::coverage::Count;
 use crate::analysis::inference::Analysis;
@@ -93,6 +93,17 @@ impl Likeness {
         }
     }
 
+    /// Whether a row for `count` such entries is the usual traffic of a cluster that works.
+    fn is_healthy(self, count: usize) -> bool {
+        match self {
+            Likeness::Rpc { is_granted, .. } => is_granted != Some(false),
+            Likeness::Command { is_applied } => is_applied,
+            Likeness::Persist(_) => count > 1,
+            Likeness::ClientRequest | Likeness::Conversion { .. } | Likeness::State { .. } => true,
+            Likeness::Unique(_) => false,
+        }
+    }
+
     /// Whether an entry with the sequence number `next` may share a row with the `previous` one. A
     /// range would hide a term that goes down, and an index that is skipped or repeated.
     fn continues(self, previous: u64, next: u64) -> bool {
@@ -143,7 +154,8 @@ pub(super) fn tell_story(
     let mut rows = Vec::new();
     for group in groups {
         let likeness = group.likeness;
-        for event in group.into_events(analysis, &mut omitted) {
+        for mut event in group.into_events(analysis, &mut omitted) {
+            event.is_healthy = likeness.is_healthy(event.recorded_count());
             rows.push((likeness, event));
         }
     }
@@ -175,10 +187,9 @@ impl Group {
     fn into_events(mut self, analysis: &Analysis<'_>, omitted: &mut Vec<Citation>) -> Vec<Event> {
         let excess = self.citations.len().saturating_sub(MAX_ENTRIES_PER_ROW);
         omitted.extend(self.citations.drain(..excess));
-        let events = describe_all(analysis, &self.citations, Detail::Mergeable);
         let mut rows: Vec<(Summary, Vec<Event>)> = Vec::new();
-        for (citation, event) in self.citations.iter().zip(events) {
-            let Some(event) = event else {
+        for citation in &self.citations {
+            let Some(event) = describe_entry(analysis, *citation, Detail::Mergeable) else {
                 omitted.push(*citation);
                 continue;
             };

@@ -14,15 +14,8 @@ use crate::analysis::text::{format_seconds, wrap_line};
 use crate::explain::client_requests::return_time;
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, OperationTrace, Trace, WriteFault, result_contains_write};
-use record::HistoryEntry;
+use record::{HistoryEntry, OpKind};
 use std::fmt;
-
-/// The number of lines that a trace should fit in. It is longer only if its requests had that many
-/// different outcomes, or if the diagnosis cites other events.
-const MAX_TRACE_LINES: usize = 15;
-
-/// The largest number of an operation's entries that get a row and a note of their own.
-const MAX_LISTED_ENTRIES: usize = 3;
 
 /// A long operation or result is cut to this many characters at each end.
 const TEXT_END_CHARS: usize = 26;
@@ -33,7 +26,7 @@ const COLUMN_NAMES: [&str; 4] = ["time", "server", "role", "start()"];
 pub(crate) struct TraceTable {
     pub(crate) heading: String,
     rows: Vec<Row>,
-    /// What became of the entries, and how far the servers had come.
+    /// What else was observed, such as the last request of a pending operation.
     pub(crate) notes: Vec<String>,
     /// The request that says most about the failure, or the operation if it sent none.
     pub(super) main_citation: Citation,
@@ -69,7 +62,7 @@ impl TraceTable {
         }
         // Otherwise, the evidence is among the events that follow the table.
         let diagnosis = diagnosis.filter(|_| replaces_events);
-        let mut citations = Vec::from_iter(diagnosis.into_iter().flat_map(Diagnosis::citations));
+        let citations = Vec::from_iter(diagnosis.into_iter().flat_map(Diagnosis::citations));
         let cited_rpcs =
             Vec::from_iter(
                 citations
@@ -80,41 +73,27 @@ impl TraceTable {
                     }),
             );
         let follows_get = is_witness_suspect(trace, diagnosis);
-        let followed = match &trace.witness {
-            Some((get, _)) if follows_get => get,
-            _ => &trace.subject,
-        };
-        let main_attempt = select_main_attempt(analysis, followed);
-        citations.retain(|event| !notes::reports_receipt(analysis, trace, main_attempt, *event));
-        let mut entry_count = MAX_LISTED_ENTRIES;
-        loop {
-            let mut table = TraceTable::new(analysis, trace, follows_get, &cited_rpcs, entry_count);
-            if entry_count == 0 || table.to_string().lines().count() <= MAX_TRACE_LINES {
-                table.replaces_events = replaces_events;
-                table.add_cited_events(analysis, &citations);
-                table.add_holds(analysis, trace);
-                if let Some(row) = cited_rpcs.first().and_then(|number| table.row_of(*number)) {
-                    row.event.is_cause = true;
-                }
-                return Some(table);
-            }
-            entry_count -= 1;
+        let mut table = TraceTable::new(analysis, trace, follows_get, &cited_rpcs);
+        table.replaces_events = replaces_events;
+        table.add_cited_events(analysis, trace, &citations);
+        table.add_holds(analysis, trace);
+        if let Some(row) = cited_rpcs.first().and_then(|number| table.row_of(*number)) {
+            row.event.is_cause = true;
         }
+        Some(table)
     }
 
-    /// Words `trace`, and lists up to `entry_count` entries individually. The table has all
-    /// requests of the subject, or of the witness if `follows_get` is set.
+    /// Words `trace`. The table has all requests of the subject, or of the witness if `follows_get`
+    /// is set.
     fn new(
         analysis: &ServiceAnalysis<'_, '_>,
         trace: &Trace<'_>,
         follows_get: bool,
         cited_rpcs: &[usize],
-        entry_count: usize,
     ) -> TraceTable {
         let subject = &trace.subject;
-        let in_full = |traced, called| {
-            attempts::describe_operation(analysis, traced, called, cited_rpcs, entry_count)
-        };
+        let in_full =
+            |traced, called| attempts::describe_operation(analysis, traced, called, cited_rpcs);
         let briefly =
             |traced, called| attempts::describe_briefly(analysis, traced, called, cited_rpcs);
         let (followed, row_groups) = match &trace.witness {
@@ -131,11 +110,6 @@ impl TraceTable {
             }
             None => (subject, [in_full(subject, "called"), Vec::new()]),
         };
-        let name = if follows_get {
-            "the write"
-        } else {
-            "this operation"
-        };
         let main_attempt = select_main_attempt(analysis, followed);
         TraceTable {
             heading: format!(
@@ -144,7 +118,7 @@ impl TraceTable {
                 describe_fault(trace, follows_get)
             ),
             rows: row_groups.into_iter().flatten().collect(),
-            notes: notes::describe_log(analysis, trace, name, main_attempt, entry_count),
+            notes: notes::list_notes(analysis, trace, main_attempt),
             main_citation: main_attempt
                 .map_or(Citation::of_operation(followed.operation), |main| {
                     main.request.cite_reply()
@@ -158,12 +132,22 @@ impl TraceTable {
         rows.find(|row| matches!(row.event.anchor, Anchor::Rpc { number, .. } if number == rpc))
     }
 
-    /// Adds a row for each of `citations` that has none yet.
-    fn add_cited_events(&mut self, analysis: &ServiceAnalysis<'_, '_>, citations: &[Citation]) {
+    /// Adds a row for each of `citations` that has none yet, here or in the table of commands.
+    fn add_cited_events(
+        &mut self,
+        analysis: &ServiceAnalysis<'_, '_>,
+        trace: &Trace<'_>,
+        citations: &[Citation],
+    ) {
+        let digests = trace.subject.digests();
+        let decoded = || analysis.servers.decoded_values.iter();
         for &citation in citations {
             let has_row = match citation.entry() {
                 Entry::Rpc(number, _) => self.row_of(number).is_some(),
                 Entry::Call(_) | Entry::Return(_) => true,
+                Entry::Conversion => {
+                    decoded().any(|v| v.at == citation.time() && digests.contains(&v.digest))
+                }
                 _ => false,
             };
             if !has_row && let Some(event) = describe(analysis, citation) {
@@ -283,7 +267,7 @@ fn is_witness_suspect(trace: &Trace<'_>, diagnosis: Option<&Diagnosis>) -> bool 
         Some(Entry::Rpc(number, _)) => get.attempts.iter().any(|a| a.request.number == number),
         Some(Entry::Call(id) | Entry::Return(id)) => id == get.operation.id,
         Some(_) => false,
-        None => get.successful_handler().is_none(),
+        None => get.final_attempt().and_then(|one| one.request.is_success) != Some(true),
     }
 }
 
@@ -295,23 +279,19 @@ fn describe_fault(trace: &Trace<'_>, follows_get: bool) -> String {
             None => "after which the test failed".to_string(),
         };
     };
-    let is_out_of_order =
-        !wrong.is_exact && result_contains_write(get.operation, trace.subject.operation);
-    if follows_get {
-        let write = name_operation(trace.subject.operation);
-        return match wrong.fault {
-            WriteFault::Missing if is_out_of_order => format!("which had {write} out of order"),
-            WriteFault::Missing => format!("which missed {write}"),
-            WriteFault::Repeated => format!("which showed {write} more than once"),
-        };
+    let write = trace.subject.operation;
+    let is_shown = result_contains_write(get.operation, write);
+    let is_put = matches!(write.call.what, OpKind::Put(..));
+    let name = name_operation(write);
+    match (wrong.fault, follows_get) {
+        (WriteFault::Missing, true) if !is_shown => format!("which missed {name}"),
+        (WriteFault::Missing, false) if !is_shown => "which a later Get missed".to_string(),
+        (WriteFault::Repeated, false) if !is_put => {
+            "whose value a Get returned more than once".to_string()
+        }
+        (_, true) => "whose result the test rejected".to_string(),
+        (_, false) => "after which a Get had a wrong result".to_string(),
     }
-    let clause = match wrong.fault {
-        WriteFault::Missing if is_out_of_order => "which a Get had out of order",
-        WriteFault::Missing => "which a later Get missed",
-        WriteFault::Repeated if wrong.is_exact => "which took effect more than once",
-        WriteFault::Repeated => "whose value a Get returned more than once",
-    };
-    clause.to_string()
 }
 
 /// Whether `diagnosis` cites a client's request, and needs no RPC between servers for its proof.
@@ -328,7 +308,7 @@ fn rests_on_requests(analysis: &ServiceAnalysis<'_, '_>, diagnosis: &Diagnosis) 
 
 /// Returns the attempt that completed the operation, or else the one that still waits, or else the
 /// last one that reached a leader or any server.
-fn select_main_attempt<'t, 'a>(
+pub(super) fn select_main_attempt<'t, 'a>(
     analysis: &ServiceAnalysis<'_, '_>,
     traced: &'t OperationTrace<'a>,
 ) -> Option<&'t Attempt<'a>> {

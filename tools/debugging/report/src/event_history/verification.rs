@@ -8,7 +8,7 @@ use super::event::Event;
 use super::story::{Topic, topic};
 use super::subject::Subject;
 use super::summary::Summary;
-use super::wording::{Detail, describe_all};
+use super::wording::{Detail, describe_entry};
 use crate::analysis::citation::{CitableRpc, Citation, RpcStage};
 use crate::analysis::inference::Analysis;
 use crate::explain::service_analysis::ServiceAnalysis;
@@ -63,7 +63,8 @@ fn verify_row(analysis: &Analysis<'_>, row: &Event) -> Result<(), String> {
     if row.entries.len() < 2 {
         return Ok(());
     }
-    for event in describe_all(analysis, &row.entries, Detail::Mergeable) {
+    for entry in &row.entries {
+        let event = describe_entry(analysis, *entry, Detail::Mergeable);
         let event = event.ok_or("a row stands for an event that was not recorded")?;
         let own = Summary::new(&event.description);
         if event.at > row.at || !row.summary.as_ref().is_some_and(|all| all.covers(&own)) {

@@ -86,7 +86,7 @@ impl<'a> AppliedLogs<'a> {
                     }
             });
         let first_divergence = comparison.find_divergence();
-        AppliedLogs {
+        let mut logs = AppliedLogs {
             is_order_verified: !sent.copies.is_empty()
                 && !commands.is_empty()
                 && unverified_steps.is_empty()
@@ -101,7 +101,33 @@ impl<'a> AppliedLogs<'a> {
             first_divergence: first_divergence
                 .filter(|pair| has_known_indexes(pair.first) && has_known_indexes(pair.second)),
             sent,
-        }
+        };
+        logs.first_out_of_order_apply = logs.first_out_of_order_apply.filter(|jump| {
+            logs.has_one_decoding_thread(recording, jump.command.server, jump.command.at)
+                && recording.covers(Source::Conversions, jump.command.at)
+        });
+        logs
+    }
+
+    /// Whether at most one thread decodes the commands of the incarnation of `server` that runs at
+    /// `time`. Only then does their order show in which order Raft delivered them.
+    pub(crate) fn has_one_decoding_thread(
+        &self,
+        recording: &Recording,
+        server: usize,
+        time: Duration,
+    ) -> bool {
+        let incarnation = |time| recording.incarnations.running_at(server, time);
+        let commands = || self.commands_applied_by(server);
+        let own = commands().filter(|event| incarnation(event.at) == incarnation(time));
+        let mut turns = Vec::from_iter(own);
+        turns.dedup_by_key(|event| event.thread);
+        // A thread of a crashed incarnation may still decode, but no command that is new since.
+        let start = turns.first().map(|first| first.at);
+        let earlier = commands().filter(|event| Some(event.at) < start);
+        let known = FastHashSet::from_iter(earlier.map(|event| event.thread));
+        turns.retain(|e| !known.contains(&e.thread) || self.sent.first_sent(e.digest) > start);
+        turns.iter().all(|event| event.thread == turns[0].thread)
     }
 
     /// Whether all servers applied the same commands in the same order, and continued at the right

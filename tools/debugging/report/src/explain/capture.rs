@@ -6,6 +6,7 @@
 use crate::analysis::coverage::Source;
 use crate::analysis::recording::Recording;
 use crate::explain::client_requests::{Repeats, match_client_requests, tie_start_calls};
+use crate::explain::fast_hash::FastHashSet;
 use record::{Focus, OutOfScope};
 use std::time::Duration;
 
@@ -46,8 +47,32 @@ impl Recording {
         if recording.unresponsive.is_some() {
             recording.coverage.add_gap(Source::States, Duration::MAX);
         }
+        if recording.has_commands_of_handlers() {
+            let coverage = &mut recording.coverage;
+            coverage.add_gap(Source::Conversions, Duration::MAX);
+        }
         tie_start_calls(&mut recording);
         recording
+    }
+
+    /// Records the servers on which a handler of the key/value service is waiting for a lock.
+    #[doc(hidden)]
+    pub fn set_locked_out_handlers(&mut self, servers: Vec<usize>) {
+        self.locked_out_handlers = servers;
+    }
+
+    /// Whether a handler decoded a command that none of its server's own threads did. Their
+    /// conversions then do not show all that the service received.
+    fn has_commands_of_handlers(&self) -> bool {
+        let servers = &self.servers;
+        let started = FastHashSet::from_iter(servers.start_calls.iter().map(|call| call.digest));
+        let events = servers.service_events.iter();
+        let seen = FastHashSet::from_iter(events.map(|event| (event.server, event.digest)));
+        servers.decoded_values.iter().any(|value| {
+            started.contains(&value.digest)
+                && !seen.contains(&(value.server, value.digest))
+                && self.covers(Source::Conversions, value.at)
+        })
     }
 
     fn capture_clients(end: Duration, focus: Option<Focus>, reason: OutOfScope) -> Recording {

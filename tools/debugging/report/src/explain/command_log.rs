@@ -41,14 +41,6 @@ pub(crate) struct AppliedEntry<'a> {
     pub(crate) event: &'a ServiceEvent,
     /// The most likely index, if there is one.
     pub(crate) index: Option<u64>,
-    is_index_certain: bool,
-}
-
-impl AppliedEntry<'_> {
-    /// Returns the index, unless the server may have applied another copy of a retried command.
-    pub(crate) fn certain_index(&self) -> Option<u64> {
-        self.index.filter(|_| self.is_index_certain)
-    }
 }
 
 /// The entries of all calls of `start`, and the committed log.
@@ -83,13 +75,6 @@ impl<'a> CommandLog<'a> {
             unsent_digests: FastHashSet::default(),
         };
         let has_all_applies = analysis.covers(Source::Conversions, TEST_START);
-        // When each command first got an entry that no recorded RPC shows.
-        let mut unsent_since = FastHashMap::default();
-        for entry in log.entries.iter().flatten().filter(|e| e.index.is_none()) {
-            unsent_since
-                .entry(entry.call.digest)
-                .or_insert(entry.call.at);
-        }
         let mut last_indexes: FastHashMap<_, Option<u64>> = FastHashMap::default();
         let mut sent_so_far: FastHashMap<u64, Vec<&SentCopy>> = FastHashMap::default();
         for apply in &logs.applies {
@@ -106,9 +91,6 @@ impl<'a> CommandLog<'a> {
             }
             let incarnation = analysis.incarnations.running_at(event.server, event.at);
             let last_index = last_indexes.entry((event.server, incarnation)).or_default();
-            let has_unsent_copy = unsent_since
-                .get(&event.digest)
-                .is_some_and(|at| *at <= event.at);
             let choice = log
                 .choose_copy(apply, copies, *last_index)
                 .filter(|choice| {
@@ -119,16 +101,8 @@ impl<'a> CommandLog<'a> {
                 log.committed_terms.entry(copy.index).or_insert(copy.term);
             }
             let index = choice.map(|choice| choice.copy.index);
-            // An index that comes twice may stand for a copy whose call of `start` was not seen.
-            let may_be_unseen_copy = log.entries.is_empty() && index <= *last_index;
             *last_index = index;
-            log.applies.push(AppliedEntry {
-                event,
-                index,
-                is_index_certain: choice.is_some_and(|choice| choice.is_only_candidate)
-                    && !has_unsent_copy
-                    && !may_be_unseen_copy,
-            });
+            log.applies.push(AppliedEntry { event, index });
         }
         if !log.applies.is_empty() && has_all_applies {
             log.applied_digests = Some(log.applies.iter().map(|one| one.event.digest).collect());
@@ -192,13 +166,6 @@ impl<'a> CommandLog<'a> {
             (Some((_, earlier)), _) if *earlier > term => Fate::Replaced,
             _ => Fate::Open,
         }
-    }
-
-    /// Returns the number of the call whose entry was committed at `index`, and that entry.
-    pub(crate) fn committed_call(&self, index: u64) -> Option<(usize, LogEntry<'a>)> {
-        let numbered = self.entries.iter().enumerate();
-        let mut entries = numbered.filter_map(|(number, entry)| Some((number, (*entry)?)));
-        entries.find(|(_, entry)| entry.index == Some(index) && self.fate(entry) == Fate::Committed)
     }
 
     pub(crate) fn highest_applied_index(&self) -> Option<u64> {

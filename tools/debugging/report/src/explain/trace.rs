@@ -2,7 +2,6 @@
 
 use super::client_requests::{ClientRequest, IdFields, final_request, return_time};
 use super::command_log::{CommandLog, Fate, LogEntry};
-use super::handling::HandlerRun;
 use crate::analysis::coverage::Count;
 use crate::analysis::inference::Analysis;
 use record::{HistoryEntry, OpKind, ServiceEvent};
@@ -54,6 +53,8 @@ pub(crate) struct Attempt<'a> {
     pub(crate) start: StartUse,
     /// The entries that `start` added, or may have added.
     pub(crate) entries: Vec<LogEntry<'a>>,
+    /// Whether the handler of a Get replied with another result than the clerk returned.
+    pub(crate) has_other_result: bool,
 }
 
 /// Whether a server called `start` for a request.
@@ -122,12 +123,6 @@ impl<'a> OperationTrace<'a> {
         attempts.flat_map(|attempt| &attempt.entries)
     }
 
-    /// Whether the call of `start` with this number was made for this operation.
-    pub(crate) fn has_start_call(&self, number: usize) -> bool {
-        let mut requests = self.attempts.iter().map(|attempt| attempt.request);
-        requests.any(|request| request.start_calls.contains(&number))
-    }
-
     /// Returns the ID fields that all of the operation's requests have.
     pub(crate) fn common_id(&self) -> IdFields {
         let mut ids = self.attempts.iter().flat_map(|one| &one.request.id_fields);
@@ -156,12 +151,6 @@ impl<'a> OperationTrace<'a> {
         let number = final_request(&requests, return_time(self.operation)?)?.number;
         let mut attempts = self.attempts.iter();
         attempts.find(|attempt| attempt.request.number == number)
-    }
-
-    /// Returns the handler run that completed the operation, if its reply reported success.
-    pub(crate) fn successful_handler(&self) -> Option<HandlerRun> {
-        let request = self.final_attempt()?.request;
-        HandlerRun::from_request(request).filter(|_| request.is_success == Some(true))
     }
 
     /// Returns the last attempt, if its handler is still running at the end of the test.

@@ -8,7 +8,7 @@ use super::command_log::{AppliedEntry, LogEntry};
 use super::service_analysis::ServiceAnalysis;
 use super::trace::{Attempt, Delivery, MIN_STUCK_OPERATION_TIME, OperationTrace, StartUse, Trace};
 use crate::analysis::coverage::{Source, TEST_START};
-use record::{Focus, ServiceEvent};
+use record::{Focus, OpKind, ServiceEvent};
 use std::time::Duration;
 
 impl<'a> Trace<'a> {
@@ -79,6 +79,18 @@ pub(super) fn trace_operation<'a>(
         }
     };
 
+    let operations = recording.operations.iter().map(|other| &other.call.what);
+    let same_key = operations.filter(|what| what.key() == operation.call.what.key());
+    let written = Vec::from_iter(same_key.filter_map(OpKind::written_value));
+    // A reply may also have a status, a key or a name. A value starts with what was written.
+    let has_other_result = |request: &ClientRequest, has_entry: bool| {
+        let is_success = has_entry && request.is_success == Some(true);
+        request.other_texts.iter().any(|text| match text.as_str() {
+            "" => is_success && operation.returned_value() != Some("\"\""),
+            _ => written.iter().any(|w| !w.is_empty() && text.starts_with(w)),
+        })
+    };
+
     let mut attempts = Vec::new();
     let mut is_tied = vec![false; log.entries.len()];
     for request in &recording.requests {
@@ -97,6 +109,7 @@ pub(super) fn trace_operation<'a>(
         attempts.push(Attempt {
             request,
             start,
+            has_other_result: has_other_result(request, !entries.is_empty()),
             entries,
         });
     }
@@ -183,6 +196,7 @@ impl<'a> ServiceAnalysis<'_, 'a> {
         let is_recorded = events.iter().len() > 0;
         match next {
             _ if !is_recorded || !logs.are_snapshots_visible => Delivery::Unknown,
+            _ if !logs.has_one_decoding_thread(self, server, time) => Delivery::Unknown,
             Some(next) => Delivery::Skipped(next.event),
             None if applies
                 .last()

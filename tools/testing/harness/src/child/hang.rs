@@ -123,14 +123,12 @@ fn find_awaited_server() -> Option<AwaitedServer> {
         return None;
     }
     let call = oldest_clerk_call()?;
-    if let Some(number) = pending_rpc::server_handling(&call) {
-        let reason = "is handling the request";
-        return Some(AwaitedServer {
-            number,
-            reason,
-            client: call.who,
-        });
-    }
+    let number = pending_rpc::server_handling(&call).or_else(find_newest_leader)?;
+    let client = call.who;
+    Some(AwaitedServer { number, client })
+}
+
+fn find_newest_leader() -> Option<usize> {
     let servers = record::with_cluster_events(|events| {
         BTreeSet::from_iter(events.lives.iter().map(|event| event.server))
     });
@@ -138,13 +136,7 @@ fn find_awaited_server() -> Option<AwaitedServer> {
         let state = record::latest_state(number).filter(|state| state.is_leader)?;
         Some((state.term, number))
     });
-    let (_, number) = leaders.max()?;
-    let reason = "last said that it leads";
-    Some(AwaitedServer {
-        number,
-        reason,
-        client: call.who,
-    })
+    leaders.max().map(|(_, number)| number)
 }
 
 /// Explains a test that has ended in a hang, and adds the suspicious events to the recording.

@@ -1,6 +1,6 @@
 //! The rows of a trace, which show an operation's requests and what the servers did with them.
 
-use super::{Row, TEXT_END_CHARS, notes, threads};
+use super::{Row, TEXT_END_CHARS, threads};
 use crate::analysis::citation::CitableRpc;
 use crate::analysis::coverage::Count;
 use crate::analysis::facts::Role;
@@ -26,6 +26,10 @@ const MAX_LOCATED_HANDLERS: usize = 20;
 
 /// A row whose requests span more than this says when the last one arrived.
 const MAX_BURST_TIME: Duration = Duration::from_secs(1);
+
+/// The largest number of an operation's requests that get a row each because they added an entry,
+/// or because their replies had another result than the clerk returned.
+const MAX_LISTED_ATTEMPTS: usize = 3;
 
 const NO_REPLY: &str = "has not replied";
 
@@ -60,13 +64,12 @@ enum Outcome {
 
 /// Returns the rows for the call of an operation, its attempts and its return. The last attempt
 /// gets a row of its own. So do the one that completed the operation, the `cited` requests, and the
-/// first `entry_count` that called `start` on a leader.
+/// first few that added an entry or had another result.
 pub(super) fn describe_operation(
     analysis: &ServiceAnalysis<'_, '_>,
     traced: &OperationTrace<'_>,
     called: &str,
     cited: &[usize],
-    entry_count: usize,
 ) -> Vec<Row> {
     let common_id = traced.common_id();
     let called = match (traced.attempts.is_empty(), common_id.is_empty()) {
@@ -79,24 +82,22 @@ pub(super) fn describe_operation(
     };
     let mut rows = vec![call_row(traced, called, 0)];
 
-    let last = traced
-        .final_attempt()
-        .into_iter()
-        .chain(traced.attempts.last());
-    let with_entries = traced.attempts.iter().filter(|attempt| {
-        let mut entries = attempt.entries.iter();
-        entries.any(|entry| notes::is_likely_entry(analysis, entry))
+    let notable = traced.attempts.iter().filter(|attempt| {
+        attempt.has_other_result || attempt.entries.iter().any(|entry| entry.term.is_some())
     });
-    let singles = with_entries.take(entry_count).chain(last);
-    let mut singles = BTreeSet::from_iter(singles.map(|attempt| attempt.request.number));
-    singles.extend(cited);
+    let mut singles = number_last_attempts(traced, cited);
+    singles.extend(
+        notable
+            .take(MAX_LISTED_ATTEMPTS)
+            .map(|one| one.request.number),
+    );
     for group in group_attempts(analysis, &traced.attempts, &singles, &common_id) {
         rows.push(describe_group(
             analysis,
             &group,
             traced.count(group.attempts.len()),
         ));
-        if let ([attempt], 1..) = (&group.attempts[..], entry_count) {
+        if let [attempt] = group.attempts[..] {
             rows.extend(describe_role_change(analysis, attempt));
         }
     }
@@ -108,21 +109,19 @@ pub(super) fn describe_operation(
 }
 
 /// Returns the rows for the other operation of a trace. They have only its last attempt, the one
-/// that completed it and the `cited` ones. The row of the call counts the rest.
+/// that completed it, the `cited` ones, and those whose replies had another result than the clerk
+/// returned. The row of the call counts the rest.
 pub(super) fn describe_briefly(
     analysis: &ServiceAnalysis<'_, '_>,
     traced: &OperationTrace<'_>,
     called: String,
     cited: &[usize],
 ) -> Vec<Row> {
-    let last = traced
-        .final_attempt()
-        .into_iter()
-        .chain(traced.attempts.last());
-    let mut numbers = BTreeSet::from_iter(last.map(|attempt| attempt.request.number));
-    numbers.extend(cited);
+    let numbers = number_last_attempts(traced, cited);
     let mut shown = Vec::from_iter(&traced.attempts);
-    shown.retain(|attempt| numbers.contains(&attempt.request.number));
+    shown.retain(|one| one.has_other_result || numbers.contains(&one.request.number));
+    let shows_return =
+        shown.iter().any(|one| one.has_other_result) || traced.final_attempt().is_none();
 
     let mut rows = vec![call_row(
         traced,
@@ -133,10 +132,17 @@ pub(super) fn describe_briefly(
         let id = attempt.request.id_fields.clone().unwrap_or_default();
         rows.push(describe_attempt(analysis, attempt, &id));
     }
-    if let (None, Some(at)) = (traced.final_attempt(), return_time(traced.operation)) {
+    if shows_return && let Some(at) = return_time(traced.operation) {
         rows.push(clerk_row(traced, at, describe_return(traced)));
     }
     rows
+}
+
+/// Returns the numbers of the last attempt, the one that completed the operation, and `cited`.
+fn number_last_attempts(traced: &OperationTrace<'_>, cited: &[usize]) -> BTreeSet<usize> {
+    let last = [traced.final_attempt(), traced.attempts.last()];
+    let numbers = last.iter().flatten().map(|one| one.request.number);
+    numbers.chain(cited.iter().copied()).collect()
 }
 
 /// Returns the row for one attempt. It shows the parts of its ID that are not in `common_id`.

@@ -16,12 +16,8 @@ pub(super) fn describe_apply_thread(latest: &ServiceEvent) -> Option<String> {
         .backtraces
         .first()?;
     locate(&sim::symbolize(addresses.iter().copied()))?;
-    Some(
-        match locate(&backtrace(ThreadActivity::Conversion(latest.at))) {
-            Some(place) => format!("its apply loop is at {place}"),
-            None => "the thread that received its last command has ended".to_string(),
-        },
-    )
+    let place = locate(&backtrace(ThreadActivity::Conversion(latest.at)));
+    Some(place.map_or("has ended".to_string(), |place| format!("is at {place}")))
 }
 
 /// Returns the frames of the thread whose latest activity is `activity`, if there still is one.

@@ -66,11 +66,6 @@ impl SentLog {
         self.indexes.get(&command).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether any entry had no command.
-    pub(crate) fn has_no_ops(&self) -> bool {
-        self.commands.values().any(|sent| sent.contains(&None))
-    }
-
     /// Returns the indexes at which a command that satisfies `is_match` was sent, in any order.
     pub(super) fn find_indexes(&self, is_match: impl Fn(&Option<u64>) -> bool) -> Vec<u64> {
         let matches = self

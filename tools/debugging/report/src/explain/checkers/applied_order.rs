@@ -1,6 +1,8 @@
 //! Checkers for the order in which the key/value servers applied commands and snapshots.
 
-use super::service_evidence::{CONSECUTIVE_ENTRIES_HELP, STATE_MACHINE_RULE};
+use super::service_evidence::{
+    CONSECUTIVE_ENTRIES_HELP, EVERY_ENTRY_HELP, STATE_MACHINE_RULE, UNDECODED_ENTRY_NOTE,
+};
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::raft_rpc::RaftRpc;
@@ -15,11 +17,8 @@ use std::time::Duration;
 pub(super) const APPLY_IN_ORDER_RULE: &str =
     "a server applies each entry once, in index order (Figure 2, All Servers)";
 
-const SNAPSHOT_COVERAGE_RULE: &str =
+pub(super) const SNAPSHOT_COVERAGE_RULE: &str =
     "a snapshot holds the effect of every entry up to its last index (section 7)";
-
-const ATOMIC_SAVE_HELP: &str =
-    "in Raft, persist the snapshot and the trimmed log in one call of `save_state_and_snapshot`";
 
 /// Finds two key/value servers that applied different commands at the same index.
 pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
@@ -151,7 +150,6 @@ fn diagnose_skip_at_start(
     let diagnosis = Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
         .with_offender(server)
         .with_cause(Citation::of_conversion(jump.command).with_index(jump.index))
-        .help_if(has_snapshots && restart.is_some(), ATOMIC_SAVE_HELP)
         .help_if(
             has_snapshots,
             "the service must receive and restore the snapshot before any later entry",
@@ -165,7 +163,7 @@ fn diagnose_skip_at_start(
     if has_snapshots {
         diagnosis.note("it had not read a snapshot of the earlier entries".to_string())
     } else {
-        diagnosis.with_layer(Some(Layer::Raft))
+        diagnosis.note(UNDECODED_ENTRY_NOTE.to_string())
     }
 }
 
@@ -187,7 +185,7 @@ fn diagnose_out_of_order_apply(
     let snapshot = analysis.rpcs.iter().rfind(|rpc| {
         rpc.is_snapshot_for(server)
             && rpc.has_arrived_by(command.at)
-            && rpc.index >= Some(last_applied)
+            && rpc.index.is_none_or(|index| index >= last_applied)
     });
     let may_have_snapshot = snapshot.is_some() || !analysis.shows_all_sent_snapshots();
     let period = Duration::ZERO..=command.at;
@@ -198,22 +196,21 @@ fn diagnose_out_of_order_apply(
     {
         return diagnose_gap_in_unrecorded_entries(jump, previous, request);
     }
-    // The service may have ignored a snapshot that Raft delivered in the right place.
-    let is_service_suspect = !is_repeat && may_have_snapshot;
     let summary = format!(
-        "out-of-order apply. Server {server} received {} right after entry {last_applied}.",
+        "out-of-order apply. Server {server} decoded {} right after entry {last_applied}.",
         jump.entry_name()
     );
-    Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
+    let diagnosis = Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
         .with_offender(server)
         .with_cause(Citation::of_conversion(jump.command).with_index(jump.index))
         .with_evidence(Citation::of_conversion(previous).with_index(last_applied))
         .with_context(snapshot.map(RaftRpc::cite_reply))
         .help_if(
-            is_service_suspect,
+            !is_repeat && may_have_snapshot,
             "Raft must send a snapshot before the entries that follow it, and the service must \
              restore it",
         )
+        .help_if(!is_repeat && !may_have_snapshot, EVERY_ENTRY_HELP)
         .help_if(
             is_repeat,
             "check that lastApplied cannot decrease, not even when the log is trimmed",
@@ -223,8 +220,11 @@ fn diagnose_out_of_order_apply(
             "in AppendEntries, store each entry at its own index, even if prevLogIndex is inside \
              the snapshot",
         )
-        .help("read the entries and advance lastApplied under one lock, on a single thread")
-        .with_layer((!is_service_suspect).then_some(Layer::Raft))
+        .help("read the entries and advance lastApplied under one lock, on a single thread");
+    if is_repeat {
+        return diagnosis.with_layer(Some(Layer::Raft));
+    }
+    diagnosis.note(UNDECODED_ENTRY_NOTE.to_string())
 }
 
 /// Explains that a server missed the command after `previous`. It received that entry in `request`,
@@ -245,8 +245,8 @@ fn diagnose_gap_in_unrecorded_entries(
         .with_evidence(Citation::of_conversion(previous).with_index(jump.last_applied))
         .with_context(Some(request))
         .help(CONSECUTIVE_ENTRIES_HELP)
-        .help("check that Raft sends each entry on the apply channel once, in order")
-        .with_layer(Some(Layer::Raft))
+        .help(EVERY_ENTRY_HELP)
+        .note(UNDECODED_ENTRY_NOTE.to_string())
 }
 
 /// Explains that a server skipped the entries right after those in its snapshot.

@@ -1,7 +1,6 @@
 //! A checker for the order in which a server applies entries.
 
 use super::applied_order::APPLY_IN_ORDER_RULE;
-use super::restores::DELIVER_SNAPSHOT_HELP;
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::Diagnosis;
@@ -71,7 +70,7 @@ fn check_apply(
         .with_context(snapshot.map(RaftRpc::cite_reply))
         .help_if(
             snapshot.is_some() && index > last_applied,
-            DELIVER_SNAPSHOT_HELP,
+            "after InstallSnapshot, send the snapshot on the apply channel before later entries",
         )
         .help("send on the apply channel from a single thread, in index order")
         .help_if(

@@ -1,6 +1,6 @@
 //! Checkers for bugs in the key/value clerks.
 
-use super::request_ids::RequestIds;
+use super::request_ids::{RequestIds, is_for_write};
 use super::service_evidence::{REQUEST_ID_RULE, RETRY_RULE, is_stuck_since};
 use super::thresholds::MIN_REPEATED_RPCS;
 use crate::analysis::citation::{CitableRpc, Citation};
@@ -58,7 +58,7 @@ fn find_write_after_rival_get<'a>(
     original: &ClientRequest,
     reuse: &ClientRequest,
 ) -> Option<&'a ClientRequest> {
-    if original.client == reuse.client || original.is_matched_by_value {
+    if original.client == reuse.client || is_for_write(original, &analysis.operations) {
         return None;
     }
     let returned_at = return_time(&analysis.operations[reuse.operation]);
@@ -89,7 +89,7 @@ fn find_write_with_old_id<'a>(
     let returned_at = return_time(&analysis.operations[reuse.operation]);
     let original = analysis.requests.iter().find(|other| {
         // A clerk may give its own Gets the ID of one of its writes.
-        let is_rival = other.client != reuse.client || other.is_matched_by_value;
+        let is_rival = other.client != reuse.client || is_for_write(other, &analysis.operations);
         let has_id = |fields: &IdFields| id.iter().all(|field| fields.contains(field));
         other.operation != reuse.operation
             && is_rival
@@ -194,7 +194,8 @@ pub(super) fn find_return_without_success(analysis: &ServiceAnalysis<'_, '_>) ->
 pub(super) fn find_clerk_never_trying_leader(
     analysis: &ServiceAnalysis<'_, '_>,
 ) -> Option<Diagnosis> {
-    if !analysis.covers(Source::Rpcs, TEST_START) {
+    // Either source shows who leads.
+    if !analysis.covers(Source::Rpcs, TEST_START) && !analysis.covers(Source::States, TEST_START) {
         return None;
     }
     let elections = analysis

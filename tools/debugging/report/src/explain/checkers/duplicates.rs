@@ -119,8 +119,8 @@ fn diagnose_undetected_duplicate(
         .with_cause(last.cite_reply())
         .with_context(applied.map(Citation::of_conversion))
         .note("the retry had the same ID as the first request".to_string())
-        .help(DETECT_DUPLICATES_HELP)
         .help_if(has_restored, SNAPSHOT_CONTENTS_HELP)
+        .help(DETECT_DUPLICATES_HELP)
         .help_if(has_restarted, REBUILD_DUPLICATE_TABLE_HELP);
     Some(diagnosis.blame_service(analysis, Layer::Server))
 }

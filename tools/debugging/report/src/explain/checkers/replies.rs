@@ -5,9 +5,10 @@
 
 use super::service_evidence::{REPLAYED_ENTRY_HELP, RETRY_RULE};
 use crate::analysis::citation::Citation;
-use crate::analysis::coverage::Source;
+use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::explain::command_log::Fate;
+use crate::explain::handling::HandlerRun;
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Delivery, OperationTrace, StartUse};
 
@@ -25,8 +26,9 @@ fn check_reply(
     analysis: &ServiceAnalysis<'_, '_>,
     traced: &OperationTrace<'_>,
 ) -> Option<Diagnosis> {
-    let handler = traced.successful_handler()?;
     let attempt = traced.final_attempt()?;
+    let request = attempt.request;
+    let handler = HandlerRun::from_request(request).filter(|_| request.is_success == Some(true))?;
     let server = handler.server;
     let is_write = traced.operation.call.what.written_value().is_some();
     let is_outstanding = |entry| match analysis.delivery(entry, server, handler.answered) {
@@ -42,16 +44,20 @@ fn check_reply(
     if !needs_entry || !traced.has_all_entries || !traced.entries().all(is_outstanding) {
         return None;
     }
-    if attempt.request.has_unusual_reply {
+    if !analysis.is_reported_success(attempt) {
+        // An earlier reply, which the recording lacks, may have shown what this one means.
+        let covers = |source| analysis.covers(source, TEST_START);
+        if !(request.has_unusual_reply || covers(Source::Requests) && covers(Source::Entries)) {
+            return None;
+        }
         let summary =
             "early return. A clerk returned from a write whose entry its server had not received.";
         let diagnosis = Diagnosis::new(summary.to_string(), RETRY_RULE)
             .with_cause(Citation::of_operation(traced.operation))
             .with_evidence(handler.reply)
-            .note("its last reply was unlike the replies that completed other writes".to_string())
-            .help("if that reply reports an error or a timeout, the clerk must retry")
             .help(
-                "if it reports success, the server must wait until the request's entry is applied",
+                "if the last reply reports an error, the clerk must retry; if it reports success, \
+                 the server must first apply the request's entry",
             );
         return Some(diagnosis.blame_service(analysis, Layer::Service));
     }

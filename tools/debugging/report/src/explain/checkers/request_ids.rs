@@ -24,7 +24,7 @@ impl RequestIds {
         let mut last_sent = HashMap::new();
         for request in requests
             .iter()
-            .filter(|request| request.is_matched_by_value)
+            .filter(|request| is_for_write(request, operations))
         {
             let Some(fields) = &request.id_fields else {
                 continue;
@@ -64,4 +64,10 @@ impl RequestIds {
     pub(super) fn has_sequence_field(&self, fields: &IdFields) -> bool {
         fields.iter().any(|(name, _)| self.is_sequence_field(name))
     }
+}
+
+/// Whether `request` is known to be for a write. An empty value cannot be found in a request.
+pub(super) fn is_for_write(request: &ClientRequest, operations: &[HistoryEntry]) -> bool {
+    let value = operations[request.operation].call.what.written_value();
+    request.is_matched_by_value || (value == Some("") && !request.is_auxiliary)
 }

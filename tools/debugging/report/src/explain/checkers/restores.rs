@@ -2,7 +2,8 @@
 
 use super::applied_order::diagnose_snapshot_gap;
 use super::service_evidence::{
-    CONSECUTIVE_ENTRIES_HELP, EITHER_LAYER_NOTE, STATE_MACHINE_RULE, is_stuck_since,
+    CONSECUTIVE_ENTRIES_HELP, EITHER_LAYER_NOTE, EVERY_ENTRY_HELP, STATE_MACHINE_RULE,
+    UNDECODED_ENTRY_NOTE, is_stuck_since,
 };
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::coverage::Source;
@@ -18,9 +19,6 @@ use std::time::Duration;
 
 const RESTORE_RULE: &str =
     "a follower resets its state machine from a snapshot that it installs (Figure 13, step 8)";
-
-pub(super) const DELIVER_SNAPSHOT_HELP: &str =
-    "after InstallSnapshot, send the snapshot on the apply channel before later entries";
 
 /// Finds a service that skipped the entries in an acknowledged snapshot without restoring it.
 pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
@@ -75,7 +73,7 @@ pub(super) fn diagnose_skipped_write(
         .map(diagnose_unrestored_snapshot)
         .unwrap_or_else(|| {
             let summary = format!(
-                "skipped entries. Server {server} received later commands, but not a completed \
+                "skipped entries. Server {server} decoded later commands, but not a completed \
                  write."
             );
             let unrecorded =
@@ -84,11 +82,11 @@ pub(super) fn diagnose_skipped_write(
                 "after a restart, the service must get the snapshot and every later entry again";
             Diagnosis::new(summary, STATE_MACHINE_RULE)
                 .with_offender(server)
-                .note(EITHER_LAYER_NOTE.to_string())
+                .note(UNDECODED_ENTRY_NOTE.to_string())
                 .help_if(unrecorded.is_some(), CONSECUTIVE_ENTRIES_HELP)
                 .with_context(unrecorded)
                 .help_if(restart.is_some(), replay_help)
-                .help("check that Raft sends each entry on the apply channel once, in order")
+                .help(EVERY_ENTRY_HELP)
         });
     diagnosis
         .with_evidence(Citation::of_conversion(next))
@@ -193,6 +191,8 @@ fn diagnose_unrestored_snapshot(snapshot: &RaftRpc) -> Diagnosis {
         .with_offender(snapshot.to)
         .with_cause(snapshot.cite_reply())
         .note("either Raft did not deliver the snapshot, or the service ignored it".to_string())
-        .help(DELIVER_SNAPSHOT_HELP)
-        .help("in the apply loop, restore every snapshot that is newer than the service's state")
+        .help(
+            "after InstallSnapshot, Raft must send the snapshot on the apply channel before later \
+             entries, and the service must restore it if it is newer than its state",
+        )
 }

@@ -1,13 +1,16 @@
 //! The evidence, rules and advice that the checkers of the key/value service share.
 
+use super::request_ids::is_for_write;
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::raft_rpc::RpcKind;
+use crate::explain::client_requests::ClientRequest;
+use crate::explain::command_log::Fate;
 use crate::explain::handling::HandlerRun;
 use crate::explain::service_analysis::ServiceAnalysis;
-use crate::explain::trace::MIN_STUCK_OPERATION_TIME;
-use record::Invocation;
+use crate::explain::trace::{Attempt, MIN_STUCK_OPERATION_TIME};
+use record::{Invocation, excerpt};
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -29,8 +32,14 @@ pub(super) const RETRY_RULE: &str =
 pub(super) const REQUEST_ID_RULE: &str =
     "a clerk gives each operation a unique ID, and keeps it in every retry (section 8)";
 
-pub(super) const EITHER_LAYER_NOTE: &str =
-    "this run does not clear Raft, so either Raft or the key/value service may be at fault";
+pub(super) const EITHER_LAYER_NOTE: &str = "either Raft or the key/value service may be at fault";
+
+/// A service may take an entry from the apply channel without decoding it.
+pub(super) const UNDECODED_ENTRY_NOTE: &str =
+    "either Raft did not deliver the missing entries, or the service did not decode them";
+
+pub(super) const EVERY_ENTRY_HELP: &str = "Raft must send each entry on the apply channel once and \
+    in order, and the service must apply each one, even if no handler waits for it";
 
 impl Diagnosis {
     /// Blames `layer`, which is a part of the service, if the run rules out a bug in Raft.
@@ -53,6 +62,26 @@ impl ServiceAnalysis<'_, '_> {
     /// concerns the failure, which is true whenever the service's checkers run.
     pub(super) fn is_raft_verified(&self) -> bool {
         self.covers(Source::Rpcs, TEST_START) && self.applied_logs().are_known_identical()
+    }
+
+    /// Whether the reply that completed `attempt` is known to report success. That a clerk returned
+    /// does not show this, because it may have misread the reply. So the reply must have a result,
+    /// its handler must have added an entry, or others must have given it for committed entries.
+    pub(super) fn is_reported_success(&self, attempt: &Attempt<'_>) -> bool {
+        let log = self.command_log();
+        let is_usual = |r: &ClientRequest| r.is_success == Some(true) && !r.has_unusual_reply;
+        let is_committed = |request: &ClientRequest| {
+            let mut entries = request.start_calls.iter().flat_map(|n| &log.entries[*n]);
+            entries.any(|entry| log.fate(entry) == Fate::Committed)
+        };
+        // A Get's reply may count as a success only because of its value.
+        let is_write = |request| is_for_write(request, &self.operations);
+        let is_alike = |r| is_usual(r) && (is_write(r) || !is_write(attempt.request));
+        let result = self.operations[attempt.request.operation].returned_value();
+        is_usual(attempt.request)
+            && (result.is_some_and(|result| result != excerpt(""))
+                || !attempt.entries.is_empty()
+                || self.requests.iter().any(|r| is_alike(r) && is_committed(r)))
     }
 
     /// Cites an AppendEntries that `server` accepted during `period`, and that was too long for all

@@ -1,4 +1,6 @@
 //! Checkers for handlers that never return.
+//!
+//! A handler that waits for a lock is not to blame. The list of threads shows what holds it up.
 
 use super::service_evidence::{EITHER_LAYER_NOTE, is_stuck_since};
 use crate::analysis::citation::{CitableRpc, Citation};
@@ -30,7 +32,10 @@ pub(super) fn find_unanswered_applied_request(
     };
     // An earlier attempt may have added the entry that was applied.
     let call = &pending.operation.call;
-    if !analysis.covers(Source::Entries, call.at) || !is_stuck_since(analysis, call, applied.at) {
+    if !analysis.covers(Source::Entries, call.at)
+        || !is_stuck_since(analysis, call, applied.at)
+        || analysis.locked_out_handlers.contains(&server)
+    {
         return None;
     }
     let summary =
@@ -76,7 +81,9 @@ pub(super) fn find_stuck_handler(analysis: &ServiceAnalysis<'_, '_>) -> Option<D
         return None;
     }
     let since = if is_refused { arrived } else { settling?.sent };
-    if !is_stuck_since(analysis, &pending.operation.call, since) {
+    if !is_stuck_since(analysis, &pending.operation.call, since)
+        || analysis.locked_out_handlers.contains(&server)
+    {
         return None;
     }
     let new_term = settling.filter(|rpc| rpc.term > term && !is_refused);

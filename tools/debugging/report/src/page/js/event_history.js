@@ -29,7 +29,15 @@ function showEventHistory() {
     if (data.trace) parts.push(createElement("p", title));
     parts.push(createEventList(rowCount));
   }
+  if (data.commands) parts.push(...createCommandTable(data.commands));
   byId("event-list").replaceChildren(...parts);
+}
+
+// Returns the commands that the terminal shows, and all of them in a section that can be opened.
+function createCommandTable({ short, full }) {
+  const all = createElement("details");
+  all.append(createElement("summary", "All commands"), createElement("pre", full));
+  return [createElement("pre", short), ...(short === full ? [] : [all])];
 }
 
 function createEventList(firstIndex) {

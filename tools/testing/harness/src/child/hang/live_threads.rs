@@ -4,6 +4,8 @@ use super::snapshot;
 use crate::child::thread_groups::{self, ThreadEntry, ThreadGroup, parse_task_name};
 use crate::child::thread_leaks::HARNESS_THREAD_PREFIX;
 use crate::child::thread_list::{self, POOL_THREAD_PREFIX, ThreadInfo};
+use crate::child::thread_status::ThreadStatus;
+use crate::child::wait_reason::WaitReason;
 use crate::child::{ipc, server_threads, thread_owners, thread_tags};
 use labrpc::TaskName;
 use std::collections::{BTreeSet, HashSet};
@@ -40,6 +42,17 @@ impl LiveThreads {
             crashed_count,
             stuck_holders: snapshot::stuck_holders(),
         }
+    }
+
+    /// Returns the servers on which a handler of the key/value service waits for a lock.
+    pub(in crate::child) fn servers_with_locked_out_handlers(&self) -> Vec<usize> {
+        let is_locked_out = |status: &ThreadStatus| {
+            status.wait_reason == WaitReason::Lock
+                && status.lines().any(|line| line.file.starts_with("kvraft/"))
+        };
+        let handlers = self.groups.iter().filter(|group| group.is_handler);
+        let waiting = handlers.filter(|group| group.status.as_ref().is_some_and(is_locked_out));
+        waiting.filter_map(ThreadGroup::single_server).collect()
     }
 }
 

@@ -27,8 +27,6 @@ const MAX_NAMED_PURPOSES: usize = 4;
 /// The server that a clerk waits for.
 pub(super) struct AwaitedServer {
     pub(super) number: usize,
-    /// A phrase that completes "server 2 ...".
-    pub(super) reason: &'static str,
     /// The name of the client that waits, such as "client 3".
     pub(super) client: String,
 }
@@ -80,14 +78,8 @@ impl ThreadDump {
         if dump.shown.is_empty() && idle.is_empty() {
             return dump;
         }
-        let heading = match awaited {
-            Some(AwaitedServer { number, reason, .. }) => {
-                format!("Threads (server {number} {reason}):")
-            }
-            None => "Threads:".to_string(),
-        };
         let counts = format_counts(&idle, other_count, crashed_count);
-        dump.shown = format!("{heading}\n{}{counts}", dump.shown);
+        dump.shown = format!("Threads:\n{}{counts}", dump.shown);
         dump
     }
 }

@@ -55,10 +55,10 @@ pub(super) fn has_shown(dump: &ThreadDump) -> bool {
     is_warning_visible() && SHOWN.get().is_some_and(|shown| *shown == Hang::new(dump))
 }
 
-/// Replaces the trace at the start of a failure's `events`, if the warning showed the same steps.
+/// Replaces the trace and the commands at the start of a failure's `events`, if the warning showed
+/// the same steps.
 pub(in crate::child) fn omit_shown_trace(events: &str) -> String {
-    let mut line_breaks = events.match_indices('\n').map(|(index, _)| index);
-    let end = line_breaks.find(|index| !events[index + 1..].starts_with(' '));
+    let end = events.find(report::EVENTS_HEADING);
     let (trace, rest) = events.split_at(end.unwrap_or(events.len()));
     let is_same_call = SHOWN
         .get()

@@ -11,13 +11,6 @@ fn format_trace(analysis: &Analysis<'_>) -> String {
     table.expect("a hang has a trace").to_string()
 }
 
-/// Returns the trace of the pending put as one line.
-fn trace(steps: &str) -> String {
-    let recording = record_failure(&format!("{PENDING_PUT}; {steps}"));
-    let text = format_trace(&Analysis::new(&recording));
-    Vec::from_iter(text.split_whitespace()).join(" ")
-}
-
 #[test]
 fn trace_is_shown_whatever_the_diagnosis_is() {
     let no_leader = "10 put x -; 12*40+10 ask 1 5 refused".to_string();
@@ -29,7 +22,7 @@ fn trace_is_shown_whatever_the_diagnosis_is() {
         let trace = format_trace(&analysis);
         let text = format_event_history(&analysis, &event_history(&analysis, false), None);
         assert!(text.contains(&trace), "{text}");
-        assert_eq!(text.contains("\n* "), has_evidence, "{text}");
+        assert_eq!(text.contains("\nWhat happened"), has_evidence, "{text}");
 
         let mut history = event_history_of_diagnosed(&analysis, false);
         history.hide_events();
@@ -53,47 +46,17 @@ fn clerk_that_fails_without_a_long_wait_is_not_blamed_on_a_server() {
 }
 
 #[test]
-fn index_of_a_repeated_command_is_not_guessed() {
-    // The RPCs show all of the copies, the first two, or the last two.
-    for appends in [
-        "13*30+10 1>0 append 2 0++/2 [2:x] yes",
-        "13*2+10 1>0 append 2 0++/2 [2:x] yes",
-        "293*2+10 1>0 append 2 28++/2 [2:x] yes",
-    ] {
-        let text = trace(&format!(
-            "12*30+10 ask 1 5 refused; {appends}; 16*30+10 executes 1 x"
-        ));
-        assert!(
-            text.contains("server 1 has been seen to receive 30 commands (the last at 0.3060)"),
-            "{text}"
-        );
-        assert!(!text.contains("up to index"), "{text}");
+fn handler_that_waits_for_a_lock_is_not_blamed() {
+    let steps = "12 ask 1 5 no; 13 1>0 append 2 0/0 [2:x] yes; 20 1>0 append 2 1/2 c1 yes";
+    for later_steps in ["", "; 21 executes 1 x"] {
+        let mut recording = record_failure(&format!("{PENDING_PUT}; {steps}{later_steps}"));
+        for (servers, is_blamed) in [(vec![0], true), (vec![1], false)] {
+            recording.set_locked_out_handlers(servers);
+            let diagnosis = event_history(&Analysis::new(&recording), false).diagnosis;
+            let is_stuck = diagnosis.is_some_and(|one| one.summary.starts_with("stuck handler"));
+            assert_eq!(is_stuck, is_blamed, "{later_steps}");
+        }
     }
-}
-
-#[test]
-fn server_that_decoded_nothing_may_still_have_received_an_entry() {
-    let text = trace("12 ask 1 5 no; 13 1>0 append 2 0/0 [2:x] yes; 20 executes 0 x");
-    assert!(
-        text.contains("server 1 had not been seen to receive it by the end"),
-        "{text}"
-    );
-    assert!(
-        text.contains("has not been seen to receive a command"),
-        "{text}"
-    );
-    assert!(text.contains("server 0 has received index 1"), "{text}");
-    assert!(!text.contains("server 1 received"), "{text}");
-}
-
-#[test]
-fn calls_of_start_with_unknown_results_are_not_entries() {
-    let mut recording = record_failure(&format!("{PENDING_PUT}; 12*9+10 ask 2 5 refused"));
-    recording.unresponsive = Some((1, std::time::Duration::ZERO));
-    let text = format_trace(&Analysis::new(&recording));
-    let note = "\n  9 calls of start() added no entry that a recorded RPC shows\n";
-    assert!(text.contains(note), "{text}");
-    assert!(!text.contains("entries"), "{text}");
 }
 
 #[test]

@@ -1,0 +1,123 @@
+//! Shortens a failure for the terminal. The log and the failure report have all of it.
+//!
+//! Evidence outranks the limit. Only advice, healthy traffic and the test's further details are
+//! cut, so a failure that has much to show stays longer than the limit.
+
+use crate::event_history::EventHistory;
+use crate::event_history::event::Event;
+use crate::failure::{Failure, FailureKind, HELP_PREFIX};
+use crate::terminal::format_evidence;
+
+/// The lines that a failure should fit in. With its `debugger:`, `log:` and `picture:`, it has 25.
+const MAX_LINES: usize = 22;
+
+/// How much shorter a hang or a panic should be, so that `make next` prints at most 40 lines.
+const SHORT_LIST_SAVING_LINES: usize = 4;
+
+/// Cuts the least useful lines of `failure` and `history` until they fit the limit, or until only
+/// evidence and one help are left. `count_lines` measures a failure as it will be printed.
+pub fn shorten_for_terminal(
+    failure: &mut Failure,
+    history: &mut EventHistory,
+    count_lines: &dyn Fn(&Failure) -> usize,
+) {
+    failure.appendix.clear();
+    let room = MAX_LINES.saturating_sub(count_lines(failure));
+    let is_check = matches!(failure.kind, FailureKind::Check | FailureKind::Slow);
+    // The evidence of a hang or a panic is its threads or its backtrace.
+    if !is_check && failure.diagnosis.is_some() && history.diagnosis.is_none() {
+        history.hide_events();
+    } else if !is_check {
+        history.shows_naming_advice = false;
+        let room = room.saturating_sub(SHORT_LIST_SAVING_LINES);
+        cut_events(history, |_| true, room);
+    }
+    // The last event before a violation often causes it, even if it looks healthy.
+    let optional = history.events.iter().filter(|event| !event.is_required());
+    let last = optional.map(|event| event.at).max();
+    let is_routine = |event: &Event| event.is_healthy && Some(event.at) != last;
+    cut_events(history, is_routine, room);
+
+    let has_details_to_spare = is_check && history.mistake.is_some();
+    while count_lines(failure) + count_event_lines(history) > MAX_LINES
+        && (cut_advice(failure) || (has_details_to_spare && failure.remove_last_detail()))
+    {}
+}
+
+/// Cuts the oldest events that satisfy `may_cut` and are no evidence, until the history fits in
+/// `max_lines`.
+pub(crate) fn cut_events(
+    history: &mut EventHistory,
+    may_cut: impl Fn(&Event) -> bool,
+    max_lines: usize,
+) {
+    for position in 0..history.events.len() {
+        let event = &history.events[position];
+        if !event.is_required() && may_cut(event) && count_event_lines(history) > max_lines {
+            history.events[position].is_cut = true;
+        }
+    }
+}
+
+fn count_event_lines(history: &EventHistory) -> usize {
+    format_evidence(history).matches('\n').count()
+}
+
+/// Removes the `rule:` of the diagnosis, or else its last `help:` unless that is also the first.
+/// Returns whether there was one.
+fn cut_advice(failure: &mut Failure) -> bool {
+    let Some(diagnosis) = &mut failure.diagnosis else {
+        return false;
+    };
+    let mut lines = Vec::from_iter(diagnosis.body.lines());
+    let rule = lines.iter().position(|line| line.starts_with("  rule: "));
+    let helps = (0..lines.len()).filter(|number| lines[*number].starts_with(HELP_PREFIX));
+    let Some(start) = rule.or(helps.skip(1).last()) else {
+        return false;
+    };
+    let later = lines[start + 1..].iter();
+    let wrapped_count = later.take_while(|line| line.starts_with("   ")).count();
+    lines.drain(start..=start + wrapped_count);
+    diagnosis.body = lines.join("\n");
+    true
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analysis::test_fixtures::recording_from_script;
+    use crate::{Analysis, Diagnosis};
+
+    #[test]
+    fn advice_and_healthy_traffic_are_cut_but_never_anything_else() {
+        let mut recording = recording_from_script("10 apply 1 1 a");
+        recording.focus = Some(record::Focus::Mark(0));
+        let template = crate::event_history(&Analysis::new(&recording), false).events[0].clone();
+        let diagnosis = Diagnosis::new("why".to_string(), "rule").help("h1");
+        let diagnosis = diagnosis.help("h2");
+        for (excess, expected) in [
+            (0, "rule h1 h2 save apply reply last proof"),
+            (1, "rule h1 h2 save reply last proof"),
+            (3, "h1 h2 save last proof"),
+            (9, "h1 save last proof"),
+        ] {
+            let mut history = EventHistory::default();
+            for text in ["save", "apply", "reply", "last", "proof"] {
+                let mut event = template.clone();
+                event.at *= history.events.len() as u32;
+                event.description = text.to_string();
+                event.is_healthy = text != "save";
+                event.is_evidence = text == "proof";
+                history.events.push(event);
+            }
+            let mut failure = Failure::default().with_diagnosis(Some(&diagnosis));
+            // The diagnosis has four lines, and the events have six with their heading.
+            let count = |one: &Failure| one.to_string().lines().count() + MAX_LINES - 10 + excess;
+            shorten_for_terminal(&mut failure, &mut history, &count);
+            let body = failure.diagnosis.unwrap().body;
+            let mut kept = Vec::from_iter(body.lines().map(|line| &line[HELP_PREFIX.len()..]));
+            kept.extend(history.printed_events().iter().map(|e| &*e.description));
+            assert_eq!(kept.join(" "), expected);
+        }
+    }
+}
