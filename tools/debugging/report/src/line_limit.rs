@@ -1,7 +1,7 @@
 //! Shortens a failure for the terminal. The log and the failure report have all of it.
 //!
-//! Evidence outranks the limit. Only advice, healthy traffic and the test's further details are
-//! cut, so a failure that has much to show stays longer than the limit.
+//! Evidence outranks the limit. Only repeats, healthy traffic, advice and the test's further
+//! details are cut, so a failure that has much to show stays longer than the limit.
 
 use crate::event_history::EventHistory;
 use crate::event_history::event::Event;
@@ -35,7 +35,14 @@ pub fn shorten_for_terminal(
     // The last event before a violation often causes it, even if it looks healthy.
     let optional = history.events.iter().filter(|event| !event.is_required());
     let last = optional.map(|event| event.at).max();
+    let words = |event: &Event| event.description.replace(char::is_numeric, "");
+    let rows = Vec::from_iter(history.events.iter().map(|event| (event.at, words(event))));
+    let is_repeated = |e: &Event| {
+        rows.iter()
+            .any(|(at, text)| *at > e.at && *text == words(e))
+    };
     let is_routine = |event: &Event| event.is_healthy && Some(event.at) != last;
+    cut_events(history, is_repeated, room);
     cut_events(history, is_routine, room);
 
     let has_details_to_spare = is_check && history.mistake.is_some();

@@ -96,7 +96,7 @@ impl Likeness {
     /// Whether a row for `count` such entries is the usual traffic of a cluster that works.
     fn is_healthy(self, count: usize) -> bool {
         match self {
-            Likeness::Rpc { is_granted, .. } => is_granted != Some(false),
+            Likeness::Rpc { is_granted, .. } => is_granted == Some(true),
             Likeness::Command { is_applied } => is_applied,
             Likeness::Persist(_) => count > 1,
             Likeness::ClientRequest | Likeness::Conversion { .. } | Likeness::State { .. } => true,
