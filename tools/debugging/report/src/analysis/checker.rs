@@ -1,9 +1,6 @@
 //! Defines what a checker is, and how one of several diagnoses is chosen.
 
-use super::decode::assumptions::{Assumption, describe_assumptions};
 use super::diagnosis::Diagnosis;
-use super::inference::Analysis;
-use super::recording::Recording;
 use super::safety::log_evidence::CheckerInput;
 
 type CheckFn = fn(&CheckerInput<'_, '_>) -> Option<Diagnosis>;
@@ -38,25 +35,6 @@ pub(crate) use checkers;
 pub(crate) struct CheckerResult {
     pub(crate) checker_name: &'static str,
     pub(crate) diagnosis: Diagnosis,
-}
-
-impl CheckerResult {
-    /// Adds a note that names each inferred meaning that `check` needs for this result.
-    pub(crate) fn with_assumptions(
-        mut self,
-        recording: &Recording,
-        check: impl Fn(&Analysis<'_>) -> Option<CheckerResult>,
-    ) -> CheckerResult {
-        let is_needed = |assumption: &&Assumption| {
-            let other = check(&Analysis::new(&recording.without_assumption(assumption)));
-            other.is_none_or(|other| other.diagnosis.summary != self.diagnosis.summary)
-        };
-        let needed = recording.assumptions.iter().filter(is_needed).collect();
-        if let Some(note) = describe_assumptions(needed) {
-            self.diagnosis = self.diagnosis.with_assumptions(note);
-        }
-        self
-    }
 }
 
 impl<F> Checker<F> {

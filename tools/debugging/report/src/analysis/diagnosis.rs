@@ -36,7 +36,7 @@ pub struct Diagnosis {
     supplied_lines: Vec<String>,
     /// Facts that have no particular time.
     pub(crate) notes: Vec<String>,
-    /// The inferred meanings on which the diagnosis rests.
+    /// The inferred meanings on which the diagnosis may rest.
     pub(crate) assumptions: Option<String>,
     /// The rule that was violated. It is the same for all solutions with this bug.
     pub(crate) rule: &'static str,

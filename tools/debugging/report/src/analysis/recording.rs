@@ -2,7 +2,7 @@
 
 use super::client_request::ClientRequest;
 use super::coverage::{Count, Coverage, Source, TEST_START};
-use super::decode::assumptions::{Assumption, Meaning};
+use super::decode::assumptions::Assumption;
 use super::decode::{DecodingGap, VoteReader, decode_rpcs};
 use super::incarnations::Incarnations;
 use super::raft_rpc::RaftRpc;
@@ -137,20 +137,6 @@ impl Recording {
             .filter(|rpc| rpc.sent >= since && is_match(rpc));
         self.coverage
             .count(Source::RaftRpcs, since, matches.count())
-    }
-
-    /// Returns the recording as it would have been read without `assumption`.
-    pub(crate) fn without_assumption(&self, assumption: &Assumption) -> Recording {
-        let mut recording = self.clone();
-        for rpc in &mut recording.rpcs {
-            assumption.retract_from(rpc);
-        }
-        if matches!(assumption.meaning, Meaning::Kind | Meaning::Term) {
-            for source in Source::SERVER_RPCS {
-                recording.coverage.add_gap(source, Duration::MAX);
-            }
-        }
-        recording
     }
 
     /// Returns the recording without the RPCs between servers that were sent before `start`, and

@@ -30,6 +30,7 @@ mod thresholds;
 use super::service_analysis::ServiceAnalysis;
 use super::unrelated::{ended_before_failed_wait, is_unrelated};
 use crate::analysis::checker::{Checker, CheckerResult, best_result, checkers};
+use crate::analysis::decode::assumptions::describe_assumptions;
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::inference::Analysis;
 use crate::analysis::safety::SAFETY_CHECKERS;
@@ -193,7 +194,7 @@ pub(crate) fn diagnose_failure(
             None
         })
     };
-    let cause = match best_result(violations.into_iter()) {
+    let mut cause = match best_result(violations.into_iter()) {
         None => other_explanation(),
         // A failure without a focus may be the hunt's report of this very violation.
         Some(violation)
@@ -203,22 +204,9 @@ pub(crate) fn diagnose_failure(
         }
         Some(violation) => Some(blame_raft(violation)),
     };
-    let cause = cause.map(|result| {
-        let name = result.checker_name;
-        result.with_assumptions(analysis, |analysis| run_checker(name, analysis))
-    });
+    if let Some(cause) = &mut cause {
+        cause.diagnosis.assumptions = describe_assumptions(analysis.assumptions.iter().collect());
+    }
     unrelated.sort_by_key(Diagnosis::proved_at);
     Findings { cause, unrelated }
-}
-
-fn run_checker(name: &str, analysis: &Analysis<'_>) -> Option<CheckerResult> {
-    if let Some(checker) = KEY_VALUE_CHECKERS.iter().find(|one| one.name == name) {
-        return checker.run(&ServiceAnalysis::new(analysis));
-    }
-    let raft_checkers = [SAFETY_CHECKERS, HEURISTIC_CHECKERS, LIVENESS_CHECKERS];
-    let checker = raft_checkers
-        .into_iter()
-        .flatten()
-        .find(|one| one.name == name)?;
-    checker.run(&CheckerInput::new(analysis))
 }

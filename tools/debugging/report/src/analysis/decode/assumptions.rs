@@ -3,20 +3,21 @@
 use super::column::FieldCandidates;
 use super::names::{is_commit_index_name, is_index_name, is_index_term_name};
 use super::request_type::RequestType;
-use crate::analysis::normalized::Normalized;
-use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
+use crate::analysis::raft_rpc::RpcKind;
 
 /// A meaning that was inferred from values. A finding that depends on it must say so.
 #[derive(Clone)]
 pub(crate) struct Assumption {
+    #[allow(dead_code, reason = "only the `judge` crate reads it")]
     pub(crate) kind: RpcKind,
+    #[allow(dead_code, reason = "only the `judge` crate reads it")]
     pub(crate) meaning: Meaning,
     method: String,
     /// A clause such as "`era` is term".
     claim: String,
 }
 
-/// The part of a [`RaftRpc`] that an [`Assumption`] establishes.
+/// The part of an RPC that an [`Assumption`] establishes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Meaning {
     Kind,
@@ -39,33 +40,6 @@ pub(crate) fn describe_assumptions(mut assumptions: Vec<&Assumption>) -> Option<
         clauses.push(format!("in {}, {}", group[0].method, claims.join(", ")));
     }
     (!clauses.is_empty()).then(|| format!("this assumes that {}", clauses.join("; ")))
-}
-
-impl Assumption {
-    /// Removes from `rpc` what would be unknown without this assumption.
-    pub(crate) fn retract_from(&self, rpc: &mut RaftRpc) {
-        if rpc.kind != self.kind {
-            return;
-        }
-        match self.meaning {
-            Meaning::Kind => rpc.kind = RpcKind::Unknown,
-            Meaning::Term => rpc.term = None,
-            Meaning::Index => rpc.index = None,
-            Meaning::IndexTerm => rpc.index_term = Normalized::UNKNOWN,
-            Meaning::Commit => rpc.commit = None,
-            Meaning::EntryTerms => {
-                let mut entries = rpc.entries.to_vec();
-                for entry in &mut entries {
-                    entry.term = None;
-                }
-                rpc.entries = entries.into();
-            }
-            Meaning::ReplyTerm => rpc.reply_term = None,
-            Meaning::Verdict(verdict) => {
-                rpc.is_granted = rpc.is_granted.filter(|is_granted| *is_granted != verdict);
-            }
-        }
-    }
 }
 
 impl RequestType {
