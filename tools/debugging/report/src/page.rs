@@ -251,10 +251,11 @@ fn report_json(
             "rows": trace.cells(),
             "notes": trace.notes,
         })),
-        // The table of decoded commands as the terminal shows it, and with all rows. Or else null.
+        // The decoded commands that the terminal shows, and all of them. Or else null.
         "commands": input.story.commands.as_ref().map(|commands| json!({
-            "short": commands.to_string(),
-            "full": commands.format(commands.all_rows()),
+            "heading": commands.heading,
+            "main": commands.main_rows(),
+            "all": commands.all_rows(),
         })),
         // The index in "story" of the event that the diagnosis points to, or null. The recording
         // shows that this event broke "rule", but not that the test would have passed without it.

@@ -23,7 +23,7 @@ const SNAPSHOT_DECODED: &str = "(it decoded a snapshot)";
 /// The commands for the key of the operation that went wrong, with the snapshots and restarts.
 pub(crate) struct CommandTable {
     pub(crate) server: usize,
-    heading: String,
+    pub(crate) heading: String,
     rows: Vec<Row>,
     /// When the operation was called.
     called_at: Duration,
@@ -87,6 +87,11 @@ impl CommandTable {
         self.describe_rows(&(0..self.rows.len()).collect())
     }
 
+    /// Like [`all_rows`](Self::all_rows), for the rows that the terminal has room for.
+    pub(crate) fn main_rows(&self) -> Vec<(Duration, String)> {
+        self.describe_rows(&self.select_rows())
+    }
+
     /// Selects the last restart and the last decoded snapshot, and then the rows that are closest
     /// to the last two copies of the operation's command, or to the end.
     fn select_rows(&self) -> BTreeSet<usize> {
@@ -131,31 +136,28 @@ impl CommandTable {
         }
         lines
     }
+}
 
-    pub(crate) fn format(&self, lines: Vec<(Duration, String)>) -> String {
+impl fmt::Display for CommandTable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let lines = self.main_rows();
         let Some((last_time, _)) = lines.last() else {
-            return format!("{}.", self.heading);
+            return write!(f, "{}.", self.heading);
         };
         let width = format_seconds(*last_time).len();
-        let mut text = format!("{}:", self.heading);
+        write!(f, "{}:", self.heading)?;
         for (at, line) in lines {
             let prefix = format!("  {:>width$}  ", format_seconds(at));
             // A place stays in one piece, on a line of its own if need be.
             let start = line.rfind(" [").filter(|_| line.ends_with(']'));
             let start = start.filter(|_| prefix.len() + line.len() > MAX_LINE_WIDTH);
             let (command, place) = line.split_at(start.unwrap_or(line.len()));
-            text += &format!("\n{}", wrap_line(&prefix, command));
+            write!(f, "\n{}", wrap_line(&prefix, command))?;
             if !place.is_empty() {
-                text += &format!("\n{}{place}", " ".repeat(prefix.len() - 1));
+                write!(f, "\n{}{place}", " ".repeat(prefix.len() - 1))?;
             }
         }
-        text
-    }
-}
-
-impl fmt::Display for CommandTable {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.format(self.describe_rows(&self.select_rows())))
+        Ok(())
     }
 }
 
@@ -275,7 +277,7 @@ mod tests {
             called_at: Duration::ZERO,
         };
         (table.rows[2].text, table.rows[2].place) = (RESTART.to_string(), None);
-        let lines = table.describe_rows(&table.select_rows()).into_iter();
+        let lines = table.main_rows().into_iter();
         assert_eq!(
             Vec::from_iter(lines.map(|(_, text)| text)).join("; "),
             "... 3 commands left out; (the server restarted); ... 6 commands left out; \

@@ -34,10 +34,17 @@ function showEventHistory() {
 }
 
 // Returns the commands that the terminal shows, and all of them in a section that can be opened.
-function createCommandTable({ short, full }) {
-  const all = createElement("details");
-  all.append(createElement("summary", "All commands"), createElement("pre", full));
-  return [createElement("pre", short), ...(short === full ? [] : [all])];
+function createCommandTable({ heading, main, all }) {
+  const createRow = ([{ secs, nanos }, text]) => {
+    const micros = secs * MICROS_PER_SECOND + Math.floor(nanos / 1000);
+    return createElement("div", `${toSecondsText(micros, 4)}  ${text}`, "note");
+  };
+  const parts = [createElement("p", heading), ...main.map(createRow)];
+  if (JSON.stringify(main) === JSON.stringify(all)) return parts;
+  const rest = createElement("details");
+  rest.append(createElement("summary", "All commands"));
+  for (const row of all) rest.append(createRow(row));
+  return [...parts, rest];
 }
 
 function createEventList(firstIndex) {
