@@ -137,8 +137,8 @@ impl Diagnosis {
         self
     }
 
-    /// Sets the note that names the inferred meanings on which the diagnosis rests. Only the log and
-    /// the failure report show it.
+    /// Sets the note that names the inferred meanings on which the diagnosis rests. Only the log
+    /// and the failure report show it.
     pub fn with_assumptions(mut self, note: String) -> Diagnosis {
         self.assumptions = Some(note);
         self

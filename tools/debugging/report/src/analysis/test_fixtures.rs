@@ -25,8 +25,8 @@
 //! | `500*30+2 0>1 vote 4++ 1/1 no` | 30 RPCs, 2 ms apart, in terms 4, 5, ... (`--` counts down). |
 //!
 //! An RPC is `vote`, `append`, `snapshot` or `unknown`. `6/2` is the index and term of its last,
-//! previous or last included entry. By default the request arrives at once, the handler returns 1 ms
-//! later, and the reply arrives after another 1 ms. These options may follow:
+//! previous or last included entry. By default the request arrives at once, the handler returns
+//! 1 ms later, and the reply arrives after another 1 ms. These options may follow:
 //!
 //! | option | meaning |
 //! | --- | --- |
