@@ -33,8 +33,8 @@ macro_rules! deserialize_scalars {
                     deserializer.type_checker.mark(meaning, offset);
                 }
                 let scalar: fn(&$type) -> Scalar = $scalar;
-                let LimitedDeserializer { describer, depth, .. } = deserializer;
-                describer.scalar(*depth, format_args!("{value:?}"), &|| scalar(&value))?;
+                let LimitedDeserializer { narrator, depth, .. } = deserializer;
+                narrator.scalar(*depth, format_args!("{value:?}"), &|| scalar(&value))?;
                 Ok(value)
             }
             match read(self) {
@@ -77,7 +77,7 @@ impl<'v> Deserializer<'v> for &mut LimitedDeserializer<'_, '_, 'v> {
 
     fn deserialize_u8<V: Visitor<'v>>(self, visitor: V) -> Result<V::Value> {
         // A `Vec<u8>` comes here for each byte, so avoid a call if possible.
-        if let (None, [byte, rest @ ..]) = (&self.describer.listener, self.input.rest) {
+        if let (None, [byte, rest @ ..]) = (&self.narrator.listener, self.input.rest) {
             self.input.rest = rest;
             return visitor.visit_u8(*byte);
         }
@@ -113,7 +113,7 @@ impl<'v> Deserializer<'v> for &mut LimitedDeserializer<'_, '_, 'v> {
         name: &'static str,
         visitor: V,
     ) -> Result<V::Value> {
-        self.describer.text(name)?;
+        self.narrator.text(name)?;
         visitor.visit_unit()
     }
 

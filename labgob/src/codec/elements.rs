@@ -27,7 +27,7 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
 
     fn begin_named_fields(&mut self, names: Names) -> Option<FieldProbe> {
         self.elements_read = 0;
-        self.describer.probe_for(names)
+        self.narrator.probe_for(names)
     }
 
     fn end_named_fields(&mut self, names: Names, unread_before: usize, is_complete: bool) {
@@ -35,7 +35,7 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
         let start = self.input.len - unread_before;
         self.type_checker
             .add_struct(names, field_count, start, self.input.offset());
-        self.describer.end_struct(names, field_count, is_complete);
+        self.narrator.end_struct(names, field_count, is_complete);
     }
 
     /// Returns a reader for the fields of a struct, tuple, array or enum variant. The number of
@@ -60,7 +60,7 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
         let remaining = self.read_length()?;
         let reserved = remaining.min(self.input.rest.len().saturating_sub(self.reserved));
         self.reserved += reserved;
-        self.describer.collection_length(self.depth - 1, remaining);
+        self.narrator.collection_length(self.depth - 1, remaining);
         Ok(ElementReader {
             deserializer: self,
             names: &[],
@@ -128,7 +128,7 @@ impl<'v> ElementReader<'_, '_, '_, 'v> {
         }
         let outer_field = self
             .deserializer
-            .describer
+            .narrator
             .begin_element(self.names, index)?;
         Ok(Some(ElementInProgress {
             outer_field,
@@ -138,7 +138,7 @@ impl<'v> ElementReader<'_, '_, '_, 'v> {
 
     fn end_element(&mut self, open: ElementInProgress) -> Result<()> {
         self.deserializer.elements_read = self.started;
-        self.deserializer.describer.end_element(open.outer_field);
+        self.deserializer.narrator.end_element(open.outer_field);
         if self.reserved.is_some() && self.deserializer.input.rest.len() == open.unread_before {
             self.deserializer.count_empty_element()?;
         }
@@ -154,7 +154,7 @@ impl<'v> SeqAccess<'v> for ElementReader<'_, '_, '_, 'v> {
         // The compiler omits this block for larger types, even without optimization.
         if const { size_of::<S::Value>() == 1 }
             && let (None, Some(reserved @ 1..)) =
-                (&self.deserializer.describer.listener, &mut self.reserved)
+                (&self.deserializer.narrator.listener, &mut self.reserved)
         {
             *reserved -= 1;
             self.deserializer.reserved -= 1;
@@ -184,7 +184,7 @@ impl<'v> MapAccess<'v> for ElementReader<'_, '_, '_, 'v> {
     }
 
     fn next_value_seed<S: DeserializeSeed<'v>>(&mut self, seed: S) -> Result<S::Value> {
-        self.deserializer.describer.text(": ")?;
+        self.deserializer.narrator.text(": ")?;
         seed.deserialize(&mut *self.deserializer)
     }
 
@@ -229,16 +229,16 @@ impl<'v> VariantAccess<'v> for EnumReader<'_, '_, '_, 'v> {
     }
 
     fn newtype_variant_seed<S: DeserializeSeed<'v>>(self, seed: S) -> Result<S::Value> {
-        self.deserializer.describer.text("(")?;
+        self.deserializer.narrator.text("(")?;
         let value = seed.deserialize(&mut *self.deserializer)?;
-        self.deserializer.describer.text(")")?;
+        self.deserializer.narrator.text(")")?;
         Ok(value)
     }
 
     fn tuple_variant<V: Visitor<'v>>(self, len: usize, visitor: V) -> Result<V::Value> {
-        self.deserializer.describer.text("(")?;
+        self.deserializer.narrator.text("(")?;
         let value = visitor.visit_seq(self.deserializer.field_reader(&[], len))?;
-        self.deserializer.describer.text(")")?;
+        self.deserializer.narrator.text(")")?;
         Ok(value)
     }
 
@@ -247,9 +247,9 @@ impl<'v> VariantAccess<'v> for EnumReader<'_, '_, '_, 'v> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value> {
-        self.deserializer.describer.text(" { ")?;
+        self.deserializer.narrator.text(" { ")?;
         let value = self.deserializer.read_named_fields(fields, visitor)?;
-        self.deserializer.describer.text(" }")?;
+        self.deserializer.narrator.text(" }")?;
         Ok(value)
     }
 }

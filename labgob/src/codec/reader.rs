@@ -1,6 +1,6 @@
 //! The state of the deserializer, and the steps that read one piece of a value within the limits.
 
-use crate::inspect::listener::{Describer, Listener, Scalar};
+use crate::inspect::listener::{Listener, Narrator, Scalar};
 use crate::type_check::aliases::{IsNameOfVariant, Names};
 use crate::type_check::checker::TypeChecker;
 use crate::type_check::fingerprint::{MAX_SINGLE_BYTE_INTEGER, Meaning, Writer};
@@ -95,7 +95,7 @@ pub(crate) struct LimitedDeserializer<'a, 'de, 'v> {
     empty_elements: usize,
     /// How many elements had been read from the struct or collection whose element ended last.
     pub(super) elements_read: usize,
-    pub(super) describer: Describer<'a>,
+    pub(super) narrator: Narrator<'a>,
     pub(super) type_checker: TypeChecker<'a>,
 }
 
@@ -134,7 +134,7 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
             reserved: 0,
             empty_elements: 0,
             elements_read: 0,
-            describer: Describer { listener },
+            narrator: Narrator { listener },
             type_checker: TypeChecker::new(None, ""),
         }
     }
@@ -172,7 +172,7 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
     pub(super) fn read_u8(&mut self) -> Result<u8> {
         let value: u8 = self.read_primitive()?;
         let scalar = || Scalar::Number(value.into());
-        self.describer
+        self.narrator
             .scalar(self.depth, format_args!("{value}"), &scalar)?;
         Ok(value)
     }
@@ -182,7 +182,7 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
         let text = std::str::from_utf8(self.input.take(len)?)
             .map_err(bincode::ErrorKind::InvalidUtf8Encoding)?;
         let scalar = || Scalar::Text(text.to_string());
-        self.describer
+        self.narrator
             .scalar(self.depth, format_args!("{text:?}"), &scalar)?;
         Ok(text)
     }
@@ -199,7 +199,7 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
     pub(super) fn read_byte_string(&mut self) -> Result<&'de [u8]> {
         let len = self.read_length()?;
         let bytes = self.input.take(len)?;
-        self.describer.scalar(
+        self.narrator.scalar(
             self.depth,
             format_args!("{len} bytes \"{}\"", bytes.escape_ascii()),
             &|| Scalar::Bytes(bytes.to_vec()),
@@ -212,7 +212,7 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
         self.type_checker
             .mark(Meaning::OptionTag, self.input.offset());
         match self.read_primitive::<u8>()? {
-            0 => self.describer.none().map(|()| false),
+            0 => self.narrator.none().map(|()| false),
             1 => self.enter("Some", "(").map(|()| true),
             tag => Err(bincode::ErrorKind::InvalidTagEncoding(tag.into()).into()),
         }
@@ -228,7 +228,7 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
         self.type_checker.mark(Meaning::Variant, offset);
         let index: u32 = self.read_varint()?;
         self.type_checker.add_variant(offset, index, names, is_name);
-        self.describer.variant(index, names, is_name)?;
+        self.narrator.variant(index, names, is_name)?;
         Ok(index)
     }
 
@@ -251,7 +251,7 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
                 "values are nested deeper than {MAX_NESTING_DEPTH}"
             )));
         }
-        self.describer.opening(name, opening)?;
+        self.narrator.opening(name, opening)?;
         self.depth += 1;
         Ok(())
     }
@@ -260,9 +260,9 @@ impl<'a, 'de, 'v> LimitedDeserializer<'a, 'de, 'v> {
     /// contents. The description gets `closing`, such as `)`.
     pub(super) fn leave<T>(&mut self, closing: &str, result: Result<T>) -> Result<T> {
         self.depth -= 1;
-        if self.describer.listener.is_some()
+        if self.narrator.listener.is_some()
             && let Ok(_) = result
-            && let Err(error) = self.describer.text(closing)
+            && let Err(error) = self.narrator.text(closing)
         {
             return Err(error);
         }

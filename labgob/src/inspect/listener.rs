@@ -55,12 +55,12 @@ pub(crate) trait Listener {
 }
 
 /// Turns each step of decoding into calls of a [`Listener`]. Without one, it does nothing.
-pub(crate) struct Describer<'a> {
+pub(crate) struct Narrator<'a> {
     /// It is `None` in ordinary decoding.
     pub(crate) listener: Option<&'a mut dyn Listener>,
 }
 
-impl Describer<'_> {
+impl Narrator<'_> {
     /// Describes a name or punctuation.
     pub(crate) fn text(&mut self, text: &str) -> Result<()> {
         match &mut self.listener {
@@ -156,7 +156,7 @@ impl Describer<'_> {
         }
     }
 
-    /// Ends an element. `outer_field` is the result of [`Describer::begin_element`].
+    /// Ends an element. `outer_field` is the result of [`Narrator::begin_element`].
     #[inline]
     pub(crate) fn end_element(&mut self, outer_field: Option<&'static str>) {
         if let Some(listener) = &mut self.listener {
