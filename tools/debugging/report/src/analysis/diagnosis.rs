@@ -232,7 +232,7 @@ impl fmt::Display for Diagnosis {
                     "the Get handler in kvraft/src/server.rs, and any lease or ReadIndex in Raft"
                 }
                 Layer::Clerk => "the clerk (kvraft/src/client.rs)",
-                Layer::Service => "the key/value service (kvraft/src)",
+                Layer::Service => "either the server or the clerk (kvraft/src)",
             };
             lines.push(format!("  look in: {code}"));
         }

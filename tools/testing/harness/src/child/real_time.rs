@@ -73,7 +73,8 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     leak_warning
 }
 
-/// Waits until the watchdog's next poll is due, and returns false if the test ends first.
+/// Waits until the watchdog's next poll is due, and returns false if the test ends first. Counting
+/// threads must not make the polls more frequent, because they can run the deadlock detector.
 fn wait_for_next_poll(done: &Receiver<()>, counts_threads: bool) -> bool {
     let next_poll = Instant::now() + watchdog::POLL_INTERVAL;
     let interval = if counts_threads {

@@ -42,9 +42,10 @@ pub(super) fn find_reused_request_id(analysis: &ServiceAnalysis<'_, '_>) -> Opti
         .with_cause(reuse.cite_request())
         .with_context(Some(cited.cite_request()))
         .note(note)
+        // A test gives a client a new clerk in each round, so one name can stand for two clerks.
         .help_if(
             is_same_client,
-            "increment the sequence number for each new operation, but not for a retry",
+            "give each new operation a new sequence number, and each clerk a random 64-bit ID",
         )
         .help_if(!is_same_client, "give each clerk a random 64-bit ID")
         .with_layer(Some(Layer::Clerk));

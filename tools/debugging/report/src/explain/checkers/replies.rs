@@ -75,15 +75,12 @@ fn check_reply(
     };
     let logs = analysis.applied_logs();
     let period = handler.arrived..=handler.answered;
-    let commands = logs.commands_applied_by(server);
-    let other = commands
-        .filter(|command| period.contains(&command.at))
-        .last();
+    let mut commands = logs.commands_applied_by(server);
+    let has_decoded_other = commands.any(|command| period.contains(&command.at));
     let mut restores = logs.snapshots_restored_by(server, handler.arrived, handler.answered);
     let diagnosis = Diagnosis::new(summary, OWN_ENTRY_RULE)
         .with_offender(server)
         .with_cause(handler.reply)
-        .with_context(other.map(Citation::of_conversion))
         .help_if(
             attempt.entries.is_empty(),
             "check the result of `start`, and count a request as a duplicate only if it was \
@@ -95,12 +92,12 @@ fn check_reply(
             "a snapshot that covers the handler's index does not show that its request succeeded",
         )
         .help_if(
-            other.is_some(),
+            has_decoded_other,
             "before a handler accepts a result, check that the applied command has the client ID \
              and sequence number of its request",
         )
         .help_if(
-            other.is_none(),
+            !has_decoded_other,
             "report success only once the entry has arrived on the apply channel, also for a retry \
              or after a timeout",
         );
