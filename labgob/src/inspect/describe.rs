@@ -56,7 +56,7 @@ pub struct Describer(DecodeFn);
 
 impl Describer {
     /// Creates the describer of `T`.
-    pub fn of<T: Deserialize<'static>>() -> Describer {
+    pub fn for_type<T: Deserialize<'static>>() -> Describer {
         Describer(can_decode::<T>)
     }
 

@@ -60,7 +60,7 @@ impl TypedBytes {
     /// [`Mismatch`](crate::ErrorKind::Mismatch) if the result would not be the encoded value.
     #[track_caller]
     pub fn decode<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        let payload = checked_payload(&self.bytes, type_name::<T>(), Describer::of::<T>())?;
+        let payload = checked_payload(&self.bytes, type_name::<T>(), Describer::for_type::<T>())?;
         decode_payload(payload, self.writer())
     }
 
