@@ -39,8 +39,9 @@ RUN_AS_GRADER_USER = (
 DISK_SIZE = "1500m"
 POLL_SECONDS = 0.001
 
-# A test process that has used this much CPU time is running the submission's code.
-STARTUP_CPU_NANOSECONDS = 12_000_000
+# A test process that has used this much CPU time is running the submission's code. On a busy
+# machine, starting in the sandbox can take half as much.
+STARTUP_CPU_NANOSECONDS = 24_000_000
 
 
 @dataclass
