@@ -6,6 +6,7 @@
 use crate::profiler::{Hotspot, ProfiledResource, find_hotspot};
 use harness::WaitReason;
 use labrpc::TaskName;
+use record::task_name_without_server;
 
 /// Explains why operations are slow.
 ///
@@ -88,16 +89,6 @@ fn may_belong_to_server(task: &TaskName) -> bool {
     match task {
         TaskName::Handler { .. } | TaskName::OfServer { .. } => true,
         TaskName::Other(name) => name.is_empty() || name.starts_with("server "),
-    }
-}
-
-/// Returns a task's name without the server number. For example, the name for server 2's applier is
-/// "applier".
-fn task_name_without_server(task: &TaskName) -> String {
-    match task {
-        TaskName::Handler { svc_meth, .. } => format!("{svc_meth} handler"),
-        TaskName::OfServer { purpose, .. } => purpose.clone(),
-        TaskName::Other(name) => name.clone(),
     }
 }
 

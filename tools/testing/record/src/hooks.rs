@@ -4,3 +4,4 @@ pub(crate) mod cluster;
 pub(crate) mod debug_log;
 pub(crate) mod event_history;
 pub(crate) mod operation;
+pub(crate) mod service;

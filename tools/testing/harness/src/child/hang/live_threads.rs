@@ -67,7 +67,7 @@ fn list_simulated(threads: &[ThreadInfo]) -> (Vec<ThreadEntry>, usize) {
             let name = sim::describe_thread(thread.id).unwrap_or("unnamed thread".to_string());
             let task = parse_task_name(name);
             // An idle thread of the pool has the number of the server that started it.
-            if !thread_groups::task_name_without_server(&task).starts_with(POOL_THREAD_PREFIX) {
+            if !record::task_name_without_server(&task).starts_with(POOL_THREAD_PREFIX) {
                 entries.push(new_entry(thread, task));
             }
         }

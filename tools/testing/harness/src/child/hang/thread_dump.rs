@@ -8,9 +8,7 @@ use super::findings::is_in_service;
 use super::live_threads::TEST_THREAD_NAME;
 use super::wait_graph::{Node, WaitGraph, wait_reason};
 use crate::child::source_files::is_server_or_clerk_file;
-use crate::child::thread_groups::{
-    ThreadGroup, mask_numbers, sum_by_name, task_name_without_server,
-};
+use crate::child::thread_groups::{ThreadGroup, mask_numbers, sum_by_name};
 use crate::child::wait_reason::WaitReason;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -221,7 +219,7 @@ fn format_counts(idle: &[&DumpLine<'_>], other_count: usize, crashed_count: usiz
 
 /// Returns "append to …" for "server 1: append to 2".
 fn purpose(name: &str) -> String {
-    mask_numbers(&task_name_without_server(&name.into()))
+    mask_numbers(&record::task_name_without_server(&name.into()))
 }
 
 /// Returns the lines in the order of their roles. A line has the first role of any of its groups.
