@@ -146,6 +146,14 @@ pub(crate) trait CitableRpc {
             .unwrap_or_else(|| self.cite_arrival())
     }
 
+    /// Cites the return of the handler, or its start if it was still running at `time`.
+    fn cite_handler_at(&self, time: Duration) -> Citation {
+        match self.cite_reply() {
+            reply if reply.time() <= time => reply,
+            _ => self.cite_arrival(),
+        }
+    }
+
     /// Cites the moment at which the caller got the reply, or else the one at which it called.
     fn cite_result(&self) -> Citation {
         self.cite_stage(RpcStage::ReplyReceived)

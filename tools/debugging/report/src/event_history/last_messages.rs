@@ -15,17 +15,13 @@ pub(super) fn cite_last_messages(
     let end = analysis.end;
     let started = analysis.incarnation_start_time(server, end);
     let is_recent = |time: &Duration| (started.unwrap_or_default()..=end).contains(time);
-    let cite_handler = |rpc: &dyn CitableRpc| match rpc.cite_reply() {
-        reply if reply.time() <= end => reply,
-        _ => rpc.cite_arrival(),
-    };
     let mut messages = Vec::new();
     let mut last_replies = BTreeMap::new();
     for rpc in &analysis.rpcs {
         if let Some(arrived) = rpc.arrived.filter(is_recent)
             && rpc.to == server
         {
-            messages.push((arrived, cite_handler(rpc)));
+            messages.push((arrived, rpc.cite_handler_at(end)));
         }
         if let Some(ended) = rpc.ended.filter(is_recent)
             && rpc.from == server
@@ -43,7 +39,7 @@ pub(super) fn cite_last_messages(
         if let Some(arrived) = request.arrived.filter(is_recent)
             && request.server == Some(server)
         {
-            messages.push((arrived, cite_handler(request)));
+            messages.push((arrived, request.cite_handler_at(end)));
         }
     }
     let mut citations = Vec::new();

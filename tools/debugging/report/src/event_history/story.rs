@@ -254,7 +254,6 @@ pub(super) fn merge_events(
 /// Cites the last that the subject had seen of each of its RPCs by the end of its period.
 fn collect_rpcs(analysis: &Analysis<'_>, subject: Subject) -> Vec<StoryEntry> {
     let Subject { server, end, .. } = subject;
-    let latest = |later: Citation, earlier| if later.time() <= end { later } else { earlier };
     let new_entry = |rpc: &RaftRpc, citation, is_sent, peer, is_answered: bool| StoryEntry {
         citation,
         likeness: Likeness::Rpc {
@@ -271,14 +270,15 @@ fn collect_rpcs(analysis: &Analysis<'_>, subject: Subject) -> Vec<StoryEntry> {
     for rpc in &analysis.rpcs {
         // The leftover threads of a crashed server are not part of its story.
         let as_sender = (rpc.from == server && rpc.sender_incarnation.is_some()).then(|| {
-            let citation = latest(rpc.cite_result(), rpc.cite_request());
+            let result = Some(rpc.cite_result()).filter(|result| result.time() <= end);
+            let citation = result.unwrap_or(rpc.cite_request());
             let has_reply = citation != rpc.cite_request();
             let is_rejected = has_reply && rpc.is_granted == Some(false);
             let peer = (is_rejected || rpc.to == rpc.from).then_some(rpc.to);
             new_entry(rpc, citation, true, peer, has_reply)
         });
         let as_receiver = (rpc.to == server && rpc.has_arrived_by(end)).then(|| {
-            let citation = latest(rpc.cite_reply(), rpc.cite_arrival());
+            let citation = rpc.cite_handler_at(end);
             let is_answered = citation != rpc.cite_arrival();
             new_entry(rpc, citation, false, Some(rpc.from), is_answered)
         });
@@ -289,7 +289,7 @@ fn collect_rpcs(analysis: &Analysis<'_>, subject: Subject) -> Vec<StoryEntry> {
     for request in &analysis.requests {
         if request.server == Some(server) && request.arrived.is_some() {
             entries.push(StoryEntry {
-                citation: latest(request.cite_reply(), request.cite_arrival()),
+                citation: request.cite_handler_at(end),
                 likeness: Likeness::ClientRequest,
                 sequence_number: 0,
             });
