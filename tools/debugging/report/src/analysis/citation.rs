@@ -108,6 +108,14 @@ impl Citation {
         self.entry
     }
 
+    /// Returns the number of the cited RPC, or `None` if the entry is of another kind.
+    pub(crate) fn rpc_number(self) -> Option<usize> {
+        match self.entry {
+            Entry::Rpc(number, _) => Some(number),
+            _ => None,
+        }
+    }
+
     pub(crate) fn time(self) -> Duration {
         self.at
     }

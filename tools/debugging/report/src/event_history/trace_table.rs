@@ -45,6 +45,19 @@ struct Row {
     omitted_count: usize,
 }
 
+impl Row {
+    /// Creates a row with an empty role and `start()`.
+    fn new(event: Event, place: String) -> Row {
+        Row {
+            event,
+            place,
+            role: "",
+            start: String::new(),
+            omitted_count: 0,
+        }
+    }
+}
+
 impl TraceTable {
     /// Returns the trace of the failure's operation. A pending operation always has one. One that
     /// returned has none if the events on a server show the failure better, as for a bug in Raft.
@@ -63,15 +76,7 @@ impl TraceTable {
         // Otherwise, the evidence is among the events that follow the table.
         let diagnosis = diagnosis.filter(|_| replaces_events);
         let citations = Vec::from_iter(diagnosis.into_iter().flat_map(Diagnosis::citations));
-        let cited_rpcs =
-            Vec::from_iter(
-                citations
-                    .iter()
-                    .filter_map(|citation| match citation.entry() {
-                        Entry::Rpc(number, _) => Some(number),
-                        _ => None,
-                    }),
-            );
+        let cited_rpcs = Vec::from_iter(citations.iter().filter_map(|one| one.rpc_number()));
         let follows_get = is_witness_suspect(trace, diagnosis);
         let mut table = TraceTable::new(analysis, trace, follows_get, &cited_rpcs);
         table.replaces_events = replaces_events;
@@ -173,13 +178,7 @@ impl TraceTable {
     /// Adds a row that has only the event's description, before the first later row.
     fn insert_event(&mut self, event: Event) {
         let later = self.rows.iter().position(|row| row.event.at > event.at);
-        let row = Row {
-            event,
-            place: String::new(),
-            role: "",
-            start: String::new(),
-            omitted_count: 0,
-        };
+        let row = Row::new(event, String::new());
         self.rows.insert(later.unwrap_or(self.rows.len()), row);
     }
 
@@ -296,14 +295,10 @@ fn describe_fault(trace: &Trace<'_>, follows_get: bool) -> String {
 
 /// Whether `diagnosis` cites a client's request, and needs no RPC between servers for its proof.
 fn rests_on_requests(analysis: &ServiceAnalysis<'_, '_>, diagnosis: &Diagnosis) -> bool {
-    let is_between_servers = |citation: &Citation| match citation.entry() {
-        Entry::Rpc(number, _) => Some(analysis.rpc(number).is_some()),
-        _ => None,
-    };
-    let mut citations = diagnosis.citations();
-    let mut proof = diagnosis.proof.iter();
-    citations.any(|citation| is_between_servers(&citation) == Some(false))
-        && proof.all(|citation| is_between_servers(citation) != Some(true))
+    let is_between_servers = |number| analysis.rpc(number).is_some();
+    let mut cited = diagnosis.citations().filter_map(Citation::rpc_number);
+    let mut proof = diagnosis.proof.iter().filter_map(|one| one.rpc_number());
+    !cited.all(is_between_servers) && !proof.any(is_between_servers)
 }
 
 /// Returns the attempt that completed the operation, or else the one that still waits, or else the

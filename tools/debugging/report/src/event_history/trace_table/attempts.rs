@@ -179,13 +179,7 @@ fn call_row(traced: &OperationTrace<'_>, mut called: String, unlisted_count: usi
 
 fn clerk_row(traced: &OperationTrace<'_>, at: Duration, description: String) -> Row {
     let anchor = Anchor::Focus(Focus::Operation(traced.operation.id));
-    Row {
-        event: Event::new(at, anchor, description),
-        place: "clerk".to_string(),
-        role: "",
-        start: String::new(),
-        omitted_count: 0,
-    }
+    Row::new(Event::new(at, anchor, description), "clerk".to_string())
 }
 
 /// Groups the attempts that are alike, other than those whose numbers are in `singles`.
@@ -401,16 +395,11 @@ fn describe_role_change(analysis: &ServiceAnalysis<'_, '_>, attempt: &Attempt<'_
         "became leader"
     };
     let description = format!("({verb} while that handler waited)");
-    Some(Row {
-        event: Event {
-            anchor: Anchor::Role(server),
-            ..Event::on_server(change.at, server, description)
-        },
-        place: server.to_string(),
-        role: name_role(Some(change.role)),
-        start: String::new(),
-        omitted_count: 0,
-    })
+    let event = Event::new(change.at, Anchor::Role(server), description);
+    let mut row = Row::new(event, server.to_string());
+    row.event.server = Some(server);
+    row.role = name_role(Some(change.role));
+    Some(row)
 }
 
 pub(super) fn is_on_leader(analysis: &ServiceAnalysis<'_, '_>, attempt: &Attempt<'_>) -> bool {
