@@ -91,12 +91,16 @@ pub(super) fn describe_operation(
             .take(MAX_LISTED_ATTEMPTS)
             .map(|one| one.request.number),
     );
-    for group in group_attempts(analysis, &traced.attempts, &singles, &common_id) {
-        rows.push(describe_group(
-            analysis,
-            &group,
-            traced.count(group.attempts.len()),
-        ));
+    // A clerk may try every server, and then only one. A single row would hide that.
+    let mut runs = traced
+        .attempts
+        .chunk_by(|a, b| a.request.server == b.request.server);
+    let last_run = runs.next_back().unwrap_or_default();
+    let earlier = &traced.attempts[..traced.attempts.len() - last_run.len()];
+    let to_groups = |attempts| group_attempts(analysis, attempts, &singles, &common_id);
+    for group in [earlier, last_run].into_iter().flat_map(to_groups) {
+        let count = traced.count(group.attempts.len());
+        rows.push(describe_group(analysis, &group, count));
         if let [attempt] = group.attempts[..] {
             rows.extend(describe_role_change(analysis, attempt));
         }
