@@ -172,8 +172,9 @@ fn format_events(history: &EventHistory, events: &[&Event]) -> String {
 /// Returns the line above the events, which explains the notation that they use.
 fn format_heading(history: &EventHistory, events: &[&Event]) -> String {
     let mut heading = EVENTS_HEADING.to_string();
-    if let (Some(server), Some(begin)) = (history.suspect_server(), history.begin()) {
-        heading += &format!(" on server {server}, from {}", format_time(begin));
+    if let Some(subject) = history.subject {
+        let begin = format_time(subject.begin);
+        heading += &format!(" on server {}, from {begin}", subject.server);
     }
     let mut remarks = Vec::new();
     if history.evidence().next().is_some() {

@@ -11,9 +11,9 @@ use std::time::Duration;
 /// The server whose story a failure tells.
 #[derive(Clone, Copy)]
 pub(crate) struct Subject {
-    pub(super) server: usize,
+    pub(crate) server: usize,
     /// The last moment at which the server is known to have been right.
-    pub(super) begin: Duration,
+    pub(crate) begin: Duration,
     /// The time of the violation.
     pub(super) end: Duration,
 }

@@ -259,10 +259,8 @@ fn is_witness_suspect(trace: &Trace<'_>, diagnosis: Option<&Diagnosis>) -> bool 
     let Some((get, _)) = &trace.witness else {
         return false;
     };
-    match diagnosis
-        .and_then(|one| one.proof.first())
-        .map(|cause| cause.entry())
-    {
+    let cause = diagnosis.and_then(|one| one.proof.first());
+    match cause.map(|cause| cause.entry()) {
         Some(Entry::Rpc(number, _)) => get.attempts.iter().any(|a| a.request.number == number),
         Some(Entry::Call(id) | Entry::Return(id)) => id == get.operation.id,
         Some(_) => false,

@@ -86,11 +86,8 @@ pub(super) fn describe_operation(
         attempt.has_other_result || attempt.entries.iter().any(|entry| entry.term.is_some())
     });
     let mut singles = number_last_attempts(traced, cited);
-    singles.extend(
-        notable
-            .take(MAX_LISTED_ATTEMPTS)
-            .map(|one| one.request.number),
-    );
+    let listed = notable.take(MAX_LISTED_ATTEMPTS);
+    singles.extend(listed.map(|one| one.request.number));
     // A clerk may try every server, and then only one. A single row would hide that.
     let mut runs = traced
         .attempts
@@ -105,9 +102,7 @@ pub(super) fn describe_operation(
             rows.extend(describe_role_change(analysis, attempt));
         }
     }
-    if let Some(at) = return_time(traced.operation) {
-        rows.push(clerk_row(traced, at, describe_return(traced)));
-    }
+    rows.extend(return_row(traced));
     rows.sort_by_key(|row| row.event.at);
     rows
 }
@@ -127,18 +122,13 @@ pub(super) fn describe_briefly(
     let shows_return =
         shown.iter().any(|one| one.has_other_result) || traced.final_attempt().is_none();
 
-    let mut rows = vec![call_row(
-        traced,
-        called,
-        traced.attempts.len() - shown.len(),
-    )];
+    let unlisted_count = traced.attempts.len() - shown.len();
+    let mut rows = vec![call_row(traced, called, unlisted_count)];
     for attempt in shown {
         let id = attempt.request.id_fields.clone().unwrap_or_default();
         rows.push(describe_attempt(analysis, attempt, &id));
     }
-    if shows_return && let Some(at) = return_time(traced.operation) {
-        rows.push(clerk_row(traced, at, describe_return(traced)));
-    }
+    rows.extend(return_row(traced).filter(|_| shows_return));
     rows
 }
 
@@ -160,11 +150,13 @@ pub(super) fn describe_attempt(
     describe_group(analysis, &groups[0], Count::Exactly(1))
 }
 
-fn describe_return(traced: &OperationTrace<'_>) -> String {
-    match traced.operation.returned_value() {
+/// Returns the row for the return of an operation, unless it is pending.
+fn return_row(traced: &OperationTrace<'_>) -> Option<Row> {
+    let text = match traced.operation.returned_value() {
         Some(value) => format!("returned {}", shorten(value, TEXT_END_CHARS)),
         None => "returned".to_string(),
-    }
+    };
+    Some(clerk_row(traced, return_time(traced.operation)?, text))
 }
 
 /// Returns the row for the call of an operation, `unlisted_count` of whose attempts have no row.

@@ -19,11 +19,8 @@ pub(super) fn list_notes(
     if !analysis.covers(Source::Requests, trace.subject.operation.call.at) {
         notes.push("the recording no longer has the requests from the start".to_string());
     }
-    let Some(server) = trace
-        .pending()
-        .and(main_attempt)
-        .and_then(|one| one.request.server)
-    else {
+    let waiting = trace.pending().and(main_attempt);
+    let Some(server) = waiting.and_then(|attempt| attempt.request.server) else {
         return notes;
     };
     notes.extend(describe_apply_loop(analysis, server));

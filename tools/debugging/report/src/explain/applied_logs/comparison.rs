@@ -4,6 +4,7 @@
 use super::adjacency::Adjacency;
 use super::sent_log::SentLog;
 use super::steps::{AppliedStep, PriorState};
+use crate::analysis::citation::Citation;
 use crate::explain::fast_hash::{FastHashMap, FastHashSet};
 use record::ServiceEvent;
 use std::ops::RangeInclusive;
@@ -23,6 +24,11 @@ pub(crate) struct OutOfOrderApply<'a> {
 }
 
 impl OutOfOrderApply<'_> {
+    /// Cites the decoding of the command.
+    pub(crate) fn cite(&self) -> Citation {
+        Citation::of_conversion(self.command).with_index(self.index)
+    }
+
     /// Names what the server applied, as in "entry 7".
     pub(crate) fn entry_name(&self) -> String {
         if self.has_copies {

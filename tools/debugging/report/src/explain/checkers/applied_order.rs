@@ -149,7 +149,7 @@ fn diagnose_skip_at_start(
     let summary = format!("skipped entries. Server {server} began with {entry}{occasion}.");
     let diagnosis = Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
         .with_offender(server)
-        .with_cause(Citation::of_conversion(jump.command).with_index(jump.index))
+        .with_cause(jump.cite())
         .help_if(
             has_snapshots,
             "the service must receive and restore the snapshot before any later entry",
@@ -174,21 +174,16 @@ fn diagnose_out_of_order_apply(
     jump: OutOfOrderApply<'_>,
     previous: &ServiceEvent,
 ) -> Diagnosis {
-    let OutOfOrderApply {
-        last_applied,
-        command,
-        index,
-        ..
-    } = jump;
-    let server = command.server;
-    let is_repeat = index <= last_applied;
+    let last_applied = jump.last_applied;
+    let server = jump.command.server;
+    let is_repeat = jump.index <= last_applied;
     let snapshot = analysis.rpcs.iter().rfind(|rpc| {
         rpc.is_snapshot_for(server)
-            && rpc.has_arrived_by(command.at)
+            && rpc.has_arrived_by(jump.command.at)
             && rpc.index.is_none_or(|index| index >= last_applied)
     });
     let may_have_snapshot = snapshot.is_some() || !analysis.shows_all_sent_snapshots();
-    let period = Duration::ZERO..=command.at;
+    let period = Duration::ZERO..=jump.command.at;
     if !is_repeat
         && !may_have_snapshot
         && let Some(request) =
@@ -202,7 +197,7 @@ fn diagnose_out_of_order_apply(
     );
     let diagnosis = Diagnosis::new(summary, APPLY_IN_ORDER_RULE)
         .with_offender(server)
-        .with_cause(Citation::of_conversion(jump.command).with_index(jump.index))
+        .with_cause(jump.cite())
         .with_evidence(Citation::of_conversion(previous).with_index(last_applied))
         .with_context(snapshot.map(RaftRpc::cite_reply))
         .help_if(
@@ -241,7 +236,7 @@ fn diagnose_gap_in_unrecorded_entries(
     );
     Diagnosis::new(summary, STATE_MACHINE_RULE)
         .with_offender(server)
-        .with_cause(Citation::of_conversion(jump.command).with_index(jump.index))
+        .with_cause(jump.cite())
         .with_evidence(Citation::of_conversion(previous).with_index(jump.last_applied))
         .with_context(Some(request))
         .help(CONSECUTIVE_ENTRIES_HELP)
@@ -255,22 +250,18 @@ fn diagnose_skip_after_snapshot(
     jump: OutOfOrderApply<'_>,
     restored: &ServiceEvent,
 ) -> Diagnosis {
-    let OutOfOrderApply {
-        last_applied,
-        command,
-        index,
-        ..
-    } = jump;
-    let server = command.server;
+    let last_applied = jump.last_applied;
+    let server = jump.command.server;
     // If it is unknown which server encoded the snapshot, the evidence starts with the restore.
     let taken = find_snapshot_source(analysis, restored).unwrap_or(restored);
     let summary = format!(
-        "snapshot gap. Server {server} skipped the entries between its snapshot and entry {index}."
+        "snapshot gap. Server {server} skipped the entries between its snapshot and entry {}.",
+        jump.index
     );
     diagnose_snapshot_gap(analysis, summary, taken, restored)
         .with_cause(Citation::of_conversion(taken).with_index(last_applied))
         .with_evidence(Citation::of_conversion(restored))
-        .with_evidence(Citation::of_conversion(jump.command).with_index(jump.index))
+        .with_evidence(jump.cite())
         .note(format!(
             "the server that encoded the snapshot had received nothing after entry {last_applied}"
         ))

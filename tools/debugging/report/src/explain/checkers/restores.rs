@@ -10,7 +10,7 @@ use crate::analysis::coverage::Source;
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::raft_rpc::RaftRpc;
 use crate::analysis::text::format_time;
-use crate::explain::applied_logs::{OutOfOrderApply, find_snapshot_source};
+use crate::explain::applied_logs::find_snapshot_source;
 use crate::explain::command_log::LogEntry;
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::Delivery;
@@ -23,16 +23,12 @@ const RESTORE_RULE: &str =
 /// Finds a service that skipped the entries in an acknowledged snapshot without restoring it.
 pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
     let jump = analysis.applied_logs().first_out_of_order_apply?;
-    let OutOfOrderApply {
-        last_applied,
-        command,
-        index,
-        ..
-    } = jump;
-    let server = command.server;
-    let started = analysis.incarnation_start_time(server, command.at)?;
+    let ServiceEvent { server, at, .. } = *jump.command;
+    let started = analysis.incarnation_start_time(server, at)?;
     let snapshot = acknowledged_snapshots(analysis, server, started).rfind(|rpc| {
-        rpc.has_arrived_by(command.at) && rpc.index > Some(last_applied) && rpc.index < Some(index)
+        rpc.has_arrived_by(at)
+            && rpc.index > Some(jump.last_applied)
+            && rpc.index < Some(jump.index)
     })?;
     let logs = analysis.applied_logs();
     let mut restores = logs.snapshots_restored_by(server, snapshot.arrived?, analysis.end);
@@ -43,10 +39,7 @@ pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Optio
     {
         return None;
     }
-
-    let diagnosis = diagnose_unrestored_snapshot(snapshot)
-        .with_evidence(Citation::of_conversion(command).with_index(index));
-    Some(diagnosis)
+    Some(diagnose_unrestored_snapshot(snapshot).with_evidence(jump.cite()))
 }
 
 /// Explains that a server skipped the write in `entry`. It applied the later command `next` without
