@@ -1,7 +1,7 @@
 //! Tests for a lab of your own. This example runs two key/value groups on one network.
 
 #[macro_use(test)]
-extern crate harness;
+extern crate test_attribute;
 
 use kvraft::{Clerk, KVServer, make_clerk, start_kv_server};
 use labrpc::{ClientEnd, Network, Server, make_service};

@@ -1,12 +1,14 @@
-//! The attribute behind `harness::test`. It has no dependencies, so that it compiles quickly.
+//! The `#[test]` of the lab's test files. It has no dependencies, so that it compiles quickly.
+//!
+//! If the harness re-exported it, `use harness::*` would make Rust's own `#[test]` ambiguous.
 #![forbid(unsafe_code)]
 
 use proc_macro::{Delimiter, TokenStream, TokenTree};
 
 /// Makes a function a test, which `harness::run` then runs without any list.
 ///
-/// A test binary imports this attribute with `#[macro_use(test)] extern crate harness;`. It then
-/// replaces Rust's own `#[test]` in all of the binary's modules.
+/// A test binary imports this attribute with `#[macro_use(test)] extern crate test_attribute;`. It
+/// then replaces Rust's own `#[test]` in all of the binary's modules.
 ///
 /// As usual, a test may have `#[ignore]` and may return a `Result`. A test that measures time
 /// should have `#[test(simulated)]`, which runs it in the simulator even without `LAB_SIM`.

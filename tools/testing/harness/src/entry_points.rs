@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 /// Runs the tests that the command line selects, among `tests` and the functions that have
-/// [`#[test]`](macro@crate::test). Call this from a test binary's `main`.
+/// `#[test]`. Call this from a test binary's `main`.
 pub fn run(tests: &'static [Test]) -> ExitCode {
     run_with_time_limit(lab::DEFAULT_TIME_LIMIT, tests, &[])
 }

@@ -1,4 +1,4 @@
-//! The tests that have [`#[test]`](macro@crate::test). Only that attribute uses the public items.
+//! The tests that have the `#[test]` of `test-attribute`. Only that crate uses the public items.
 
 use crate::test::Test;
 use std::process::{ExitCode, Termination};
