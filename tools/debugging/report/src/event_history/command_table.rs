@@ -56,12 +56,13 @@ impl CommandTable {
         // A service may decode its commands without labgob, or in another crate.
         let values = &analysis.servers.decoded_values;
         let oldest = values.iter().next()?;
+        let since = (values.dropped() > 0).then_some(oldest.at);
 
         let mut rows = list_rows(analysis, trace, server, key);
         rows.sort_by_key(|row| row.at);
         let returned_at = return_time(failed.operation).unwrap_or(analysis.end);
         let end = rows.iter().find(|row| row.is_subject).map(|row| row.at);
-        rows.retain(|row| Some(row.at) <= end.max(Some(returned_at)));
+        rows.retain(|row| (since..=end.max(Some(returned_at))).contains(&Some(row.at)));
         rows.dedup_by(|next, row| {
             let is_repeat = next.text == row.text && next.place == row.place;
             row.count += usize::from(is_repeat);
@@ -71,8 +72,8 @@ impl CommandTable {
             true => format!("Commands for key {key:?} that server {server}'s service decoded"),
             false => format!("Server {server}'s service decoded no command for key {key:?}"),
         };
-        if values.dropped() > 0 {
-            heading += &format!(" since {}", format_seconds(oldest.at));
+        if let Some(since) = since {
+            heading += &format!(" since {}", format_seconds(since));
         }
         Some(CommandTable {
             server,
