@@ -164,8 +164,8 @@ fn diagnose_blocked_service(graph: &WaitGraph<'_>, server: usize) -> Option<Caus
     })
 }
 
-const BLOCKED_SERVICE_HELP: &str = "a handler may have stopped waiting for its result, so give \
-                                    that channel room for one message";
+const BLOCKED_SERVICE_HELP: &str =
+    "a result may have no handler waiting for it, so give that channel room for one message";
 
 /// A thread that other threads wait for, and that itself waits for something other than a lock.
 struct HeldLock<'a> {
