@@ -61,8 +61,9 @@ impl CommandTable {
         let mut rows = list_rows(analysis, trace, server, key);
         rows.sort_by_key(|row| row.at);
         let returned_at = return_time(failed.operation).unwrap_or(analysis.end);
-        let end = rows.iter().find(|row| row.is_subject).map(|row| row.at);
-        rows.retain(|row| (since..=end.max(Some(returned_at))).contains(&Some(row.at)));
+        let subject = rows.iter().find(|row| row.is_subject);
+        let end = subject.map_or(returned_at, |row| row.at.max(returned_at));
+        rows.retain(|row| (since.unwrap_or_default()..=end).contains(&row.at));
         rows.dedup_by(|next, row| {
             let is_repeat = next.text == row.text && next.place == row.place;
             row.count += usize::from(is_repeat);

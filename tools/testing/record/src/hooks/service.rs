@@ -48,7 +48,8 @@ pub fn service_called_labgob(task: Option<&TaskName>, conversion: &Conversion<'_
     with_cluster_events(|events| events.decoded_values.push(value));
 }
 
-/// Records that the key/value service on `server` encoded or decoded a value on the calling thread.
+/// Records only the [`ServiceEvent`] for a call of labgob. This remains for programs written
+/// against earlier releases. New code calls [`service_called_labgob`].
 pub fn service_converted(server: usize, conversion: &Conversion<'_>) {
     record_event(server, conversion, digest(conversion.payload));
 }
