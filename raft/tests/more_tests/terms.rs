@@ -230,6 +230,8 @@ fn give_head_start(cfg: &Config, server: usize) -> Option<()> {
     for i in others {
         cfg.crash1(i);
     }
+    // The server may be the leader, which would stay in its term. It restarts as a follower.
+    cfg.restart_together(&[server]);
     for _ in 0..HEAD_START_ELECTIONS {
         wait_for_term_after(cfg, server, cfg.term(server))?;
     }
