@@ -82,9 +82,18 @@ fn has_lone_server(cfg: &Arc<Config>) -> bool {
 
 /// Returns a server that serves alone and that the others cannot replace, with a line of evidence.
 fn find_irreplaceable_server(cfg: &Arc<Config>) -> Option<(usize, String)> {
+    // One ordinary bug can lose each clerk's first request, or each append to a missing key. So all
+    // writes come from a clerk that has already put the key, with a request other than its first.
+    let client = cfg.make_client(&cfg.all());
+    let mut client = run_client(client, FAILOVER_TIMEOUT, |mut client| {
+        client.put(KEY, "");
+        client.put(KEY, "");
+        client
+    })?;
     let mut values = Vec::new();
     for _ in 0..LOST_WRITE_COUNT {
-        let (_, value) = append_new_value(cfg.make_client(&cfg.all()))?;
+        let value;
+        (client, value) = append_new_value(client)?;
         values.push(value);
         sleep(SYNC_TIME);
     }
