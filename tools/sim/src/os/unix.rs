@@ -130,6 +130,15 @@ pub fn output_pipe() -> Result<(OwnedFd, OwnedFd)> {
     Ok((reader.into(), writer.into()))
 }
 
+/// Sends whatever this process writes to standard error to its standard output instead.
+///
+/// # Errors
+/// Returns the system's error.
+pub fn redirect_stderr_to_stdout() -> Result<()> {
+    // SAFETY: the call takes only integers, and both descriptors stay open.
+    check_status(unsafe { libc::dup2(libc::STDOUT_FILENO, libc::STDERR_FILENO) })
+}
+
 /// Makes each read from `socket` fail after `timeout`.
 ///
 /// # Errors

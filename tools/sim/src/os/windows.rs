@@ -26,7 +26,8 @@ use std::time::Duration;
 use windows_sys::Win32::Foundation::{FILETIME, TRUE};
 use windows_sys::Win32::Media::timeBeginPeriod;
 use windows_sys::Win32::System::Console::{
-    CONSOLE_SCREEN_BUFFER_INFO, CTRL_C_EVENT, GetConsoleScreenBufferInfo, SetConsoleCtrlHandler,
+    CONSOLE_SCREEN_BUFFER_INFO, CTRL_C_EVENT, GetConsoleScreenBufferInfo, STD_ERROR_HANDLE,
+    SetConsoleCtrlHandler, SetStdHandle,
 };
 use windows_sys::Win32::System::ProcessStatus::{K32GetProcessMemoryInfo, PROCESS_MEMORY_COUNTERS};
 use windows_sys::Win32::System::SystemInformation::{GlobalMemoryStatusEx, MEMORYSTATUSEX};
@@ -164,3 +165,12 @@ pub fn defer_interrupt() -> bool {
 
 /// Does nothing. See [`defer_interrupt`].
 pub fn resume_interrupts() {}
+
+/// Sends whatever this process writes to standard error to its standard output instead.
+///
+/// # Errors
+/// Returns the system's error.
+pub fn redirect_stderr_to_stdout() -> Result<()> {
+    // SAFETY: the handle of standard output stays open until the process exits.
+    check_status(unsafe { SetStdHandle(STD_ERROR_HANDLE, std::io::stdout().as_raw_handle()) })
+}
