@@ -7,13 +7,13 @@ use crate::hooks::message::{Arrival, HeldCall, Message};
 use crate::hooks::observer::{Failure, Request, RpcReporter, Step};
 use crate::hooks::rpc_hooks::{Callbacks, DepartureHook, RpcHooks};
 use crate::reply_callback::{CompletingThread, ReplyCallback};
-use crate::retirement::CALL_ALLOWANCE_AFTER_CLEANUP;
+use crate::retirement::{CALL_ALLOWANCE_AFTER_CLEANUP, SHARED_CALL_ALLOWANCE};
 use crate::runtime::{self, timer::Timer};
 use crate::wiring::{Endpoint, EndpointInfo, TargetServer, Wiring};
 use labgob::TypedBytes;
 use parking_lot::Mutex;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -24,6 +24,8 @@ pub(crate) struct NetworkState {
     /// Whether random thread stalls are configured. This duplicates `latency.stalls.is_some()`, so
     /// that RPCs can check it without locking `wiring`.
     pub(crate) has_stalls: AtomicBool,
+    /// How many calls have asked for a part of [`SHARED_CALL_ALLOWANCE`].
+    shared_calls: AtomicUsize,
     /// The calls of crashed servers that are waiting to fail, after the network has shut down.
     throttled_calls: Mutex<Vec<(Arc<Endpoint>, ReplyCallback)>>,
     pub(crate) departure_hook: DepartureHook,
@@ -36,6 +38,7 @@ impl NetworkState {
             wiring: Mutex::new(Wiring::new()),
             timer: Timer::new(),
             has_stalls: AtomicBool::new(false),
+            shared_calls: AtomicUsize::new(0),
             throttled_calls: Mutex::default(),
             departure_hook: DepartureHook::default(),
             callbacks: Callbacks::default(),
@@ -52,7 +55,7 @@ impl NetworkState {
         }
     }
 
-    /// Fails a call after the network has shut down. If a crashed server has used up its allowance
+    /// Fails a call after the network has shut down. If a crashed server has used up its allowances
     /// of calls, this is delayed, so that an endless loop of retries does not spin.
     pub(crate) fn fail_after_cleanup(
         self: &Arc<Self>,
@@ -61,7 +64,9 @@ impl NetworkState {
     ) {
         const MAX_DELAY: Duration = Duration::from_millis(100);
         let retirement = &endpoint.retirement;
-        if !retirement.is_retired() || retirement.claim_early_failure(CALL_ALLOWANCE_AFTER_CLEANUP)
+        if !retirement.is_retired()
+            || retirement.claim_early_failure(CALL_ALLOWANCE_AFTER_CLEANUP)
+            || self.shared_calls.fetch_add(1, Ordering::Relaxed) < SHARED_CALL_ALLOWANCE
         {
             return complete(&endpoint, on_reply, None, CompletingThread::Unknown);
         }
@@ -70,7 +75,7 @@ impl NetworkState {
         // The network's timer has stopped, so the first call starts a task that waits for all.
         if throttled_calls.len() == 1 {
             let net = self.clone();
-            runtime::go("delays the failed RPCs of killed servers", move || {
+            runtime::spawn_own_task("labrpc delays the RPCs of killed servers", move || {
                 sleep(MAX_DELAY);
                 let calls = std::mem::take(&mut *net.throttled_calls.lock());
                 for (endpoint, on_reply) in calls {

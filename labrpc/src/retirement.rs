@@ -7,9 +7,12 @@
 //! | The network | Allowance | Such a call fails | Any other call fails |
 //! | --- | --- | --- | --- |
 //! | is running | 1 | within 100 ms | as in Go |
-//! | has shut down | 200, so that bounded retries end | at once | within 100 ms |
+//! | has shut down | 200 | at once | within 100 ms |
 //!
 //! A loop may also retry on a new thread each time, so an endpoint limits the rate of first calls.
+//!
+//! After the shutdown, bounded work must end quickly, or its thread would count as leaked. A task
+//! may have to drain a long queue, so it can also use an allowance that all tasks share.
 
 use crate::runtime;
 use parking_lot::Mutex;
@@ -21,6 +24,9 @@ pub(crate) const CALL_ALLOWANCE: usize = 1;
 
 /// How many calls of a task may fail early once the network has shut down.
 pub(crate) const CALL_ALLOWANCE_AFTER_CLEANUP: usize = 200;
+
+/// How many further calls of all tasks together may fail early once the network has shut down.
+pub(crate) const SHARED_CALL_ALLOWANCE: usize = 100_000;
 
 /// On average, one first call through an endpoint may fail early in this time. It is shorter than
 /// any heartbeat interval that the tests allow.

@@ -39,8 +39,8 @@ impl Network {
     ///
     /// If the endpoint is disabled, the first call of each task or thread then usually fails within
     /// 100 ms, even with [`long_delays`](Self::long_delays). After [`cleanup`](Self::cleanup), the
-    /// first 200 calls of each task or thread usually fail immediately. Later ones take up to
-    /// 100 ms, so that an endless loop of retries does not spin.
+    /// first 200 calls of each task or thread usually fail immediately, and so do 100,000 further
+    /// calls in all. Later ones take up to 100 ms, so that an endless loop does not spin.
     ///
     /// # Panics
     ///

@@ -21,7 +21,7 @@ pub(crate) mod timer;
 
 pub(crate) use oneshot::Oneshot;
 pub use owner::set_owner_finder;
-pub(crate) use pool::{CALLS_AFTER_CRASH, Worker, run_or_exit, spawn_handler};
+pub(crate) use pool::{CALLS_AFTER_CRASH, Worker, run_or_exit, spawn_handler, spawn_own_task};
 pub use pool::{Running, current_task, go, idle_threads, running, thread_census};
 pub use task_name::TaskName;
 pub use thread_tag::set_thread_tag_functions;
