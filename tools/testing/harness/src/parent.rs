@@ -9,6 +9,7 @@ mod filter;
 mod first_task;
 mod interrupt;
 mod job_limit;
+mod late_output;
 mod launcher;
 mod leak_warning;
 mod libtest;

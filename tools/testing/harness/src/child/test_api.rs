@@ -1,6 +1,6 @@
 //! The functions that a test calls to report its title, warnings, measurements and success.
 
-use super::output::write_stdout;
+use super::output::{limit_late_output, write_stdout};
 use super::{ipc, lock_ignoring_poison};
 use crate::protocol::{ChildMessage, RunRequest, format_warning};
 use crate::terminal::wrap_message;
@@ -26,9 +26,11 @@ pub fn begin_test(title: &str) {
 /// Declares that the test has passed its checks. `line` is printed after the test function returns.
 ///
 /// After this call, a panic on a background thread causes only a warning. The exception is a test
-/// with [`LeakPolicy::Fail`](crate::LeakPolicy::Fail), which such a panic fails.
+/// with [`LeakPolicy::Fail`](crate::LeakPolicy::Fail), which such a panic fails. Only the start of
+/// any further output is shown.
 pub fn mark_passed(line: PassedLine) {
     *passed_line() = Some(line);
+    sim::unsimulated(limit_late_output);
 }
 
 /// Locks and returns the line that was given to [`mark_passed`].

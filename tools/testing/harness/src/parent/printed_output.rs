@@ -3,9 +3,10 @@
 //!
 //! The child writes the log file, but only the parent sees that output.
 
+use super::late_output::LateOutput;
 use super::output_limit::OutputLimit;
 use super::output_tail::OutputTail;
-use crate::protocol::RESULT_SEPARATOR;
+use crate::protocol::{LATE_OUTPUT_MARKER, RESULT_SEPARATOR};
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
@@ -26,6 +27,8 @@ pub(super) struct PrintedOutput {
     is_side_by_side: bool,
     /// The result has a limit of its own, so that no earlier output can displace it.
     limit: OutputLimit,
+    /// The output since the last [`LATE_OUTPUT_MARKER`], until the result begins.
+    late: Option<LateOutput>,
     /// How many bytes were passed on before the result, once that is known.
     result_offset: Option<usize>,
 }
@@ -41,27 +44,41 @@ impl PrintedOutput {
             log_tail: OutputTail::new(max_kept_bytes),
             is_side_by_side,
             limit: OutputLimit::new(is_side_by_side),
+            late: None,
             result_offset: None,
         }
     }
 
-    /// Handles the child's next line, and passes it on without any [`RESULT_SEPARATOR`].
+    /// Handles the child's next line, and passes it on without any separator or marker.
     pub(super) fn handle_line(&mut self, line: &[u8], on_output: &mut dyn FnMut(&[u8])) {
-        // The separator follows an unfinished `print!` on the same line.
+        // Either one follows an unfinished `print!` on the same line.
         let before_separator = line.strip_suffix(RESULT_SEPARATOR.as_bytes());
-        let text = before_separator.unwrap_or(line);
-        self.limit.push(text, on_output);
+        let before_marker = line.strip_suffix(LATE_OUTPUT_MARKER.as_bytes());
+        let text = before_separator.or(before_marker).unwrap_or(line);
+        if self.late.as_mut().is_none_or(|late| late.admit(text)) {
+            self.limit.push(text, on_output);
+        }
         if self.result_offset.is_none() {
             self.log_tail.push(text);
             if before_separator.is_some() {
                 self.flush(on_output);
+            } else if before_marker.is_some() {
+                self.end_late_output(on_output);
+                self.late = Some(LateOutput::default());
             }
+        }
+    }
+
+    fn end_late_output(&mut self, on_output: &mut dyn FnMut(&[u8])) {
+        if let Some(note) = self.late.take().and_then(LateOutput::into_note) {
+            self.limit.push(note.as_bytes(), on_output);
         }
     }
 
     /// Passes on the output that was held back. Returns how many bytes precede the result, or all
     /// bytes so far if there is no result.
     pub(super) fn flush(&mut self, on_output: &mut dyn FnMut(&[u8])) -> usize {
+        self.end_late_output(on_output);
         let limit = std::mem::replace(&mut self.limit, OutputLimit::new(self.is_side_by_side));
         let passed_bytes = limit.finish(on_output);
         *self.result_offset.get_or_insert(passed_bytes)
@@ -143,6 +160,31 @@ mod tests {
         let offset = printed.flush(on_output);
         assert!(offset < flood.len() && output.len() - offset < flood.len());
         assert!(output[offset..].starts_with(b"FAILED\n"));
+    }
+
+    #[test]
+    fn a_flood_after_the_pass_hides_neither_a_warning_nor_the_result() {
+        let early = "early\n".repeat(100_000);
+        let late = "late\n".repeat(100_000);
+        let result = "result\n".repeat(100_000);
+        let input = format!(
+            "{early}{LATE_OUTPUT_MARKER}{late}{LATE_OUTPUT_MARKER}warning: x\n\
+             {RESULT_SEPARATOR}{result}"
+        );
+        let mut output = Vec::new();
+        let mut printed = PrintedOutput::new(false, false);
+        for line in input.split_inclusive('\n') {
+            printed.handle_line(line.as_bytes(), &mut |bytes| output.extend(bytes));
+        }
+        let output = String::from_utf8(output).unwrap();
+        let (shown, rest) = output
+            .strip_prefix(&early)
+            .unwrap()
+            .split_once("note: ")
+            .unwrap();
+        assert!(late.starts_with(shown) && (1..late.len() / 10).contains(&shown.len()));
+        assert!(rest.starts_with(&format!("{} bytes", late.len() - shown.len())));
+        assert!(rest.ends_with(&format!("\nwarning: x\n{result}")));
     }
 
     #[test]
