@@ -120,6 +120,7 @@ pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -
         selection,
         default_limit,
     )?;
+    interrupt::exit_if_interrupted();
     let mut has_failed = results.has_failed;
     // `make sim` has a summary of its own, and a list must contain only tests.
     if arguments.caller == Caller::User && !arguments.libtest.list {

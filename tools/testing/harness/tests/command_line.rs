@@ -88,19 +88,20 @@ fn stuck_call_gets_a_warning_before_the_time_limit() {
 fn press_ctrl_c(test: &str, variables: &[&str], cue: &str) -> String {
     let sample = sample_command(&[]);
     // A shell's background jobs ignore Ctrl-C. With RUST_LOG, the test's output is not held back.
+    let (reader, writer) = std::io::pipe().unwrap();
     let mut child = support::isolated_command("env")
         .args(["--default-signal=INT", "RUST_LOG=error"])
         .args(variables)
         .arg(sample.get_program())
         .args(["--exact", test])
-        .stdout(Stdio::null())
-        .stderr(Stdio::piped())
+        .stdout(writer.try_clone().unwrap())
+        .stderr(writer)
         .spawn()
         .unwrap();
-    let mut stderr = BufReader::new(child.stderr.take().unwrap());
+    let mut reader = BufReader::new(reader);
     let mut output = String::new();
     while !output.contains(cue) {
-        assert!(stderr.read_line(&mut output).unwrap() > 0, "{output}");
+        assert!(reader.read_line(&mut output).unwrap() > 0, "{output}");
     }
     let status_path = format!("/proc/{}/status", child.id());
     let catches_ctrl_c = || {
@@ -120,7 +121,7 @@ fn press_ctrl_c(test: &str, variables: &[&str], cue: &str) -> String {
         .status()
         .unwrap();
 
-    stderr.read_to_string(&mut output).unwrap();
+    reader.read_to_string(&mut output).unwrap();
     assert_eq!(child.wait().unwrap().code(), None, "{output}");
     output
 }
@@ -139,6 +140,19 @@ fn an_interrupt_prints_a_failure_even_if_no_call_is_stuck() {
         let graded = interrupt("LAB_GRADED=1", "the operation has finished");
         assert!(!graded.contains("Ctrl-C"), "{graded}");
     });
+}
+
+#[test]
+#[cfg_attr(any(as_macos, not(target_os = "linux")), ignore = "needs Linux")]
+fn an_interrupt_during_the_final_check_keeps_the_pass_and_starts_no_further_run() {
+    let cue = "the final check hangs";
+    let output = press_ctrl_c("final_check_hangs", &["LAB_GRADED=1"], cue);
+    assert!(output.contains("final_check_hangs ... ok"), "{output}");
+    assert!(output.contains("test result: ok. 1 passed"), "{output}");
+
+    let output = press_ctrl_c("final_check_hangs", &["LAB_GRADED=1", "LAB_RUNS=2"], cue);
+    assert_eq!(output.matches(cue).count(), 1, "{output}");
+    assert!(!output.contains("test result"), "{output}");
 }
 
 #[test]

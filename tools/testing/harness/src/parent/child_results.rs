@@ -68,12 +68,18 @@ impl ChildResults {
         self.exceeded_budget.is_some()
     }
 
+    /// Returns the result that counts if the child sends no other.
+    pub(super) fn latest_result(&self) -> Option<&ReportedResult> {
+        let provisional = self.provisional_result.as_ref();
+        self.final_result.as_ref().or(provisional)
+    }
+
+    pub(super) fn has_passed(&self) -> bool {
+        matches!(self.latest_result(), Some(ReportedResult::Passed(_)))
+    }
+
     pub(super) fn has_failed(&self) -> bool {
-        let result = self
-            .final_result
-            .as_ref()
-            .or(self.provisional_result.as_ref());
-        matches!(result, Some(ReportedResult::Failed { .. }))
+        matches!(self.latest_result(), Some(ReportedResult::Failed { .. }))
     }
 
     pub(super) fn has_provisional_failure(&self) -> bool {

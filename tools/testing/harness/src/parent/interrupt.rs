@@ -3,6 +3,9 @@
 //! Ctrl-C is deferred only while some child has such news. It does not reach the children, because
 //! each has its own process group. A graded test in real time always has news, because
 //! `grade-with-cargo` stops a slow one with the same signal.
+//!
+//! If the test has already passed, Ctrl-C ends only its child, which may be in the grader's final
+//! check. The process reports the pass as usual, and ends before it would run another test.
 
 use super::child_process::ChildProcess;
 use super::child_results::{ChildResults, ReportedResult};
@@ -10,6 +13,7 @@ use crate::protocol::{RESULT_SEPARATOR, RunRequest};
 use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
 use parking_lot::Mutex;
 use std::io::Write;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// How long a stuck child may take to report its failure. A second Ctrl-C ends the wait.
@@ -17,6 +21,16 @@ const FAILURE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The number of watches that are deferring Ctrl-C. The last one lets it end the process.
 static DEFERRAL_COUNT: Mutex<usize> = Mutex::new(0);
+
+/// Whether Ctrl-C stays deferred until a pass has been reported.
+static IS_POSTPONED: AtomicBool = AtomicBool::new(false);
+
+/// Ends the process if Ctrl-C was postponed in order to report a pass.
+pub(super) fn exit_if_interrupted() {
+    if IS_POSTPONED.load(Ordering::SeqCst) {
+        sim::os::resume_interrupts();
+    }
+}
 
 /// Watches for Ctrl-C during one run.
 pub(super) struct InterruptWatch<'a> {
@@ -32,23 +46,44 @@ impl InterruptWatch<'_> {
         }
     }
 
-    /// Starts to defer Ctrl-C if `child` has news. After Ctrl-C, prints them and never returns.
-    pub(super) fn poll(&mut self, child: &mut ChildProcess) {
+    /// Starts to defer Ctrl-C if `child` has news. After Ctrl-C, returns true if the test has
+    /// passed. If it has not, prints the news and never returns.
+    pub(super) fn poll(&mut self, child: &mut ChildProcess) -> bool {
         if !self.is_deferring && self.has_news(child) {
             let mut count = DEFERRAL_COUNT.lock();
             self.is_deferring = *count > 0 || sim::os::defer_interrupt();
             *count += usize::from(self.is_deferring);
         }
-        if self.is_deferring && sim::os::was_interrupted() {
-            let text = self
-                .describe_failure(child)
-                .unwrap_or_else(|| self.fail_stuck_test(child));
-            let _ = std::io::stderr().write_all(text.as_bytes());
-            self.stop_deferring();
-            loop {
-                std::thread::park();
-            }
+        if !self.is_interrupted() {
+            return false;
         }
+        if child.results.has_passed() {
+            return true;
+        }
+        let text = self
+            .describe_failure(child)
+            .unwrap_or_else(|| self.fail_stuck_test(child));
+        // The test may have passed before it noticed the request to fail.
+        if child.results.has_passed() {
+            return true;
+        }
+        let _ = std::io::stderr().write_all(text.as_bytes());
+        self.stop_deferring();
+        loop {
+            std::thread::park();
+        }
+    }
+
+    /// Ends the watch. After Ctrl-C, this ends the process too, unless there is a pass to report.
+    pub(super) fn finish(mut self, results: &ChildResults) {
+        if self.is_interrupted() && results.has_passed() {
+            self.is_deferring = false;
+            IS_POSTPONED.store(true, Ordering::SeqCst);
+        }
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.is_deferring && sim::os::was_interrupted()
     }
 
     fn has_news(&self, child: &ChildProcess) -> bool {
@@ -64,11 +99,7 @@ impl InterruptWatch<'_> {
 
     fn describe_failure(&self, child: &ChildProcess) -> Option<String> {
         let results = &child.results;
-        let result = results
-            .final_result
-            .as_ref()
-            .or(results.provisional_result.as_ref());
-        let message = match result {
+        let message = match results.latest_result() {
             Some(ReportedResult::Failed { failure, .. }) => {
                 let mut failure = failure.clone();
                 failure.appendix.clear();
@@ -101,7 +132,11 @@ impl InterruptWatch<'_> {
             }
         };
         let deadline = Instant::now() + FAILURE_TIMEOUT;
-        child.supervise_until(deadline, ChildResults::is_over_budget, on_output);
+        let should_stop = |results: &ChildResults| results.is_over_budget() || results.has_passed();
+        child.supervise_until(deadline, should_stop, on_output);
+        if child.results.has_passed() {
+            return String::new();
+        }
         child.kill_and_drain(on_output);
         let test = &self.request.test;
         match (

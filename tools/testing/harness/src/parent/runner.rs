@@ -7,7 +7,7 @@
 
 use super::child_process::ChildProcess;
 use super::child_results::{ChildResults, ReportedResult};
-use super::interrupt::{InterruptWatch, format_missing_analysis};
+use super::interrupt::{InterruptWatch, exit_if_interrupted, format_missing_analysis};
 use super::launcher::{Launcher, TrustLevel};
 use super::printed_output::PrintedOutput;
 use super::test_result::{FinishedTest, TestFailure, TestPass};
@@ -282,6 +282,7 @@ pub(super) fn run_child(
     is_canceled: &dyn Fn() -> bool,
     on_output: &mut dyn FnMut(&[u8]),
 ) -> ChildRun {
+    exit_if_interrupted();
     let started = Instant::now();
     // The code under test could find the token in its own process's memory, but nowhere else.
     request.token = format!("{:032x}", rand::random::<u128>());
@@ -303,8 +304,18 @@ pub(super) fn run_child(
     };
     let mut printed = PrintedOutput::new(request.wants_report(), request.is_side_by_side);
     let forward = &mut |line: &[u8]| printed.handle_line(line, on_output);
-    let has_exited = supervise(&mut child, &request, started + limit, is_canceled, forward);
+    let mut interrupt = InterruptWatch::new(&request);
+    let deadline = started + limit;
+    let has_exited = supervise(
+        &mut child,
+        &request,
+        &mut interrupt,
+        deadline,
+        is_canceled,
+        forward,
+    );
     let status = child.kill_and_drain(forward);
+    interrupt.finish(&child.results);
 
     let mut results = child.results;
     let result_offset = printed.flush(on_output);
@@ -374,19 +385,21 @@ pub(super) fn run_child(
     }
 }
 
-/// Supervises a child until it exits, runs out of time or budget, or is canceled. Returns whether
-/// it has exited.
+/// Supervises a child until it exits, runs out of time or budget, or is canceled or interrupted.
+/// Returns whether it has exited.
 fn supervise(
     child: &mut ChildProcess,
     request: &RunRequest,
+    interrupt: &mut InterruptWatch<'_>,
     mut deadline: Instant,
     is_canceled: &dyn Fn() -> bool,
     on_output: &mut dyn FnMut(&[u8]),
 ) -> bool {
-    let mut interrupt = InterruptWatch::new(request);
     let mut is_explaining = false;
     loop {
-        interrupt.poll(child);
+        if interrupt.poll(child) {
+            return false;
+        }
         let next_poll = deadline.min(Instant::now() + CANCEL_POLL_INTERVAL);
         if child.supervise_until(next_poll, ChildResults::is_over_budget, on_output) {
             return true;

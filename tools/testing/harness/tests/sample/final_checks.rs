@@ -21,6 +21,7 @@ pub fn final_check_aborts() {
 
 pub fn final_check_hangs() {
     harness::set_final_check(|| {
+        println!("the final check hangs");
         sleep(LONG_WAIT);
         Err("the test waited too long".to_string())
     });
