@@ -31,7 +31,7 @@ fn register(arguments: TokenStream, function: TokenStream) -> Result<String, &'s
         "simulated" => true,
         _ => return Err("write #[test] or #[test(simulated)]"),
     };
-    let tokens = Vec::from_iter(function);
+    let tokens = flatten(function);
     let keyword = tokens.iter().position(|token| is_word(token, "fn"));
     let (modifiers, rest) = tokens.split_at(keyword.ok_or("only a function can be a test")?);
     if has_attribute(modifiers, "should_panic") {
@@ -42,7 +42,9 @@ fn register(arguments: TokenStream, function: TokenStream) -> Result<String, &'s
         return Err("remove `async`, because a test is an ordinary function");
     }
     let (name, has_result) = match rest {
-        [_, name, TokenTree::Group(parameters), after @ ..] if parameters.stream().is_empty() => {
+        [_, name, TokenTree::Group(parameters), after @ ..]
+            if flatten(parameters.stream()).is_empty() =>
+        {
             (name.to_string(), after.len() > 1)
         }
         _ => return Err("remove the parameters of this test, including any generic ones"),
@@ -55,21 +57,45 @@ fn register(arguments: TokenStream, function: TokenStream) -> Result<String, &'s
     };
     let name = name.trim_start_matches("r#");
     let is_ignored = has_attribute(modifiers, "ignore");
-    // A test's name has no module path. An exported macro must be unique in the whole binary, so
-    // the empty one below turns two tests with the same name into a compile error.
-    Ok(format!(
+    let mut code = format!(
         "::harness::registry::submit!(::harness::registry::RegisteredTest::new(
             ({name:?}, {body}), module_path!(), line!(), {is_simulated}, {is_ignored}
-        ));
-        #[doc(hidden)] #[macro_export] macro_rules! rename_one_test_called_{name} {{ () => {{}} }}"
-    ))
+        ));"
+    );
+    // A test's name has no module path, so two tests must not have the same name.
+    code += &reserve_name(&format!("rename_one_test_called_{name}"));
+    // The grader reserves this name for each hidden test in whose source it sees no `#[ignore]`.
+    if is_ignored {
+        code += &reserve_name(&format!("write_ignore_directly_on_{name}"));
+    }
+    Ok(code)
+}
+
+/// Returns code that makes a second use of `name` anywhere in the binary a compile error.
+fn reserve_name(name: &str) -> String {
+    format!("#[doc(hidden)] #[macro_export] macro_rules! {name} {{ () => {{}} }}")
+}
+
+/// Lists the tokens without the invisible brackets that surround a macro's argument, such as
+/// `$attribute:meta`.
+fn flatten(stream: TokenStream) -> Vec<TokenTree> {
+    let mut tokens = Vec::new();
+    for token in stream {
+        match token {
+            TokenTree::Group(group) if group.delimiter() == Delimiter::None => {
+                tokens.extend(flatten(group.stream()));
+            }
+            _ => tokens.push(token),
+        }
+    }
+    tokens
 }
 
 fn has_attribute(tokens: &[TokenTree], name: &str) -> bool {
     tokens.iter().any(|token| match token {
         TokenTree::Group(group) if group.delimiter() == Delimiter::Bracket => {
-            let first = group.stream().into_iter().next();
-            first.is_some_and(|first| is_word(&first, name))
+            let inner = flatten(group.stream());
+            inner.first().is_some_and(|first| is_word(first, name))
         }
         _ => false,
     })

@@ -1,7 +1,7 @@
 //! Deprecated names that keep programs written against earlier releases compiling.
 
 use crate::child::{self, LockMonitor, StallGuard};
-use crate::parent::{self};
+use crate::parent::{self, TestBinary};
 use crate::protocol::LeakPolicy;
 use crate::test::Test;
 use crate::{entry_points, environment, terminal, thread_limit};
@@ -161,5 +161,13 @@ impl StallGuard {
     #[deprecated(note = "renamed to `for_server`")]
     pub fn of_server(server: usize, max_duration: Duration) -> Option<StallGuard> {
         StallGuard::for_server(server, max_duration)
+    }
+}
+
+impl TestBinary {
+    #[doc(hidden)]
+    #[deprecated(note = "pass `--ignored` to `list_tests`")]
+    pub fn ignores(&self, test: &str) -> anyhow::Result<bool> {
+        Ok(!self.list_tests(&["--ignored", "--exact", test])?.is_empty())
     }
 }

@@ -98,7 +98,12 @@ pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -
     {
         return Ok(libtest::exit_code(true));
     }
-    let selected = arguments.selected_tests(&names);
+    let first_candidate = if arguments.is_only_simulated {
+        tests.len()
+    } else {
+        0
+    };
+    let selected = arguments.selected_tests(&names[first_candidate..]);
     let is_simulated = environment.is_simulated;
     let has_steps = !simulation.template.steps.as_slice().is_empty();
     let replayed_seed = simulation

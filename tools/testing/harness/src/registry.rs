@@ -1,4 +1,4 @@
-//! The tests that have the `#[test]` of `test-attribute`. Only that crate uses the public items.
+//! The tests that have the `#[test]` of `test-attribute`. Only macros use the public items.
 
 use crate::test::Test;
 use std::process::{ExitCode, Termination};
@@ -46,15 +46,16 @@ pub fn check_result(result: impl Termination) {
 
 /// Returns the ordinary and the simulated tests of this binary. Each list starts with the given
 /// tests. The registered ones follow module by module, in the order of the source, with the extra
-/// tests last.
+/// tests last. A test with `#[test(simulated)]` is simulated even if it is among `tests`.
 pub(crate) fn all_tests(tests: &[Test], simulated: &[Test]) -> (Vec<Test>, Vec<Test>) {
     let is_listed = |name| tests.iter().chain(simulated).any(|test| test.0 == name);
     let mut registered = Vec::from_iter(inventory::iter::<RegisteredTest>);
     registered.retain(|entry| !is_listed(entry.test.0));
     registered.sort_by_key(|entry| (entry.test.0.ends_with("_extra"), entry.module, entry.line));
 
-    let mut tests = tests.to_vec();
-    let mut simulated = simulated.to_vec();
+    let is_ordinary = |test: &Test| !find(test.0).is_some_and(|entry| entry.is_simulated);
+    let (mut tests, marked): (Vec<Test>, Vec<Test>) = tests.iter().copied().partition(is_ordinary);
+    let mut simulated = [simulated, &marked].concat();
     for entry in registered {
         if entry.is_simulated {
             simulated.push(entry.test);
@@ -67,6 +68,10 @@ pub(crate) fn all_tests(tests: &[Test], simulated: &[Test]) -> (Vec<Test>, Vec<T
 
 /// Returns whether the test with this name has `#[ignore]`.
 pub(crate) fn is_ignored(name: &str) -> bool {
+    find(name).is_some_and(|entry| entry.is_ignored)
+}
+
+fn find(name: &str) -> Option<&'static RegisteredTest> {
     let mut registered = inventory::iter::<RegisteredTest>.into_iter();
-    registered.any(|entry| entry.is_ignored && entry.test.0 == name)
+    registered.find(|entry| entry.test.0 == name)
 }

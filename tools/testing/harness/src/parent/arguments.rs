@@ -17,6 +17,9 @@ pub(super) const AFTER_FAILURE_OPTION: &str = "--after-failure";
 /// object that has the first seed of each.
 pub(super) const FIRST_SEEDS_OPTION: &str = "--first-seeds";
 
+/// The internal option with which `make next` selects the tests that are always simulated.
+pub(super) const ONLY_SIMULATED_OPTION: &str = "--only-simulated";
+
 /// An option that libtest accepts only on nightly Rust.
 const REPORT_TIME_OPTION: &str = "--report-time";
 
@@ -34,7 +37,7 @@ Options:
       --list             List the tests instead of running them
       --exact            Match filters against whole test names
       --skip FILTER      Skip the tests whose names contain FILTER (can be repeated)
-      --ignored          Run only the ignored tests (those that need an unavailable simulator)
+      --ignored          Run only the ignored tests
       --include-ignored  Also run the ignored tests
   -q, --quiet            Print each result as one character (same as --format terse)
       --format FORMAT    pretty, terse or json (which sends the tests' output to stderr)
@@ -134,6 +137,8 @@ pub(super) struct Arguments {
     pub(super) outcomes_file: Option<PathBuf>,
     /// Whether [`AFTER_FAILURE_OPTION`] was given.
     pub(super) is_after_failure: bool,
+    /// Whether [`ONLY_SIMULATED_OPTION`] was given.
+    pub(super) is_only_simulated: bool,
     /// The value of [`FIRST_SEEDS_OPTION`].
     pub(super) first_seeds: BTreeMap<String, u64>,
     pub(super) libtest: LibtestOptions,
@@ -230,6 +235,7 @@ impl Arguments {
             "--include-ignored" => self.libtest.include_ignored = true,
             "-q" | "--quiet" => self.libtest.format = OutputFormat::Terse,
             AFTER_FAILURE_OPTION => self.is_after_failure = true,
+            ONLY_SIMULATED_OPTION => self.is_only_simulated = true,
             "-h" | "--help" => self.help = true,
             REPORT_TIME_OPTION => self.libtest.reports_time = true,
             "--nocapture" | "--no-capture" => {
