@@ -1,12 +1,14 @@
 //! The instructor's own tests (`--hidden`), which students never receive.
 //!
-//! They are the functions called `test_NAME_PART` in the `.rs` files of one folder. Each file
-//! becomes a module of the lab's test binary, so it can use the same helpers as the lab's tests.
+//! They are the functions called `test_NAME_PART` in the `.rs` files of one folder, except those
+//! with `#[ignore]`. Each file becomes a module of the lab's test binary, so it can use the same
+//! helpers as the lab's tests.
 //!
 //! Code that is still being written for a later part must not stop the grading of this one. So the
 //! tests for other parts are disabled, and a file without a test for this part is left out if the
 //! compiler rejects it.
 
+use crate::hidden_source::{Item, find_items};
 use anyhow::{Context, Result, bail, ensure};
 use clap::ValueEnum;
 use handin::write_atomically;
@@ -73,6 +75,7 @@ pub struct HiddenTests {
 struct TestModule {
     name: String,
     source: String,
+    items: Vec<Item>,
     tests: &'static [GradedTest],
     /// Why the file cannot be used. It has no `tests` then.
     error: Option<String>,
@@ -170,7 +173,8 @@ impl HiddenTests {
         ensure!(
             !problems.is_empty(),
             "--hidden {folder}: this folder has no test for Lab {part}. Its .rs files need \
-             functions such as `pub fn test_two_leaders_2a()`, whose names end with their part."
+             functions such as `pub fn test_two_leaders_2a()`, whose names end with their part \
+             and which do not have #[ignore]."
         );
         Ok(())
     }
@@ -181,17 +185,25 @@ impl HiddenTests {
         let tests_dir = workspace.join(part.lab().package()).join("tests");
         let hidden_dir = tests_dir.join("hidden");
         let mut declarations = String::new();
-        let mut entries = String::new();
+        let mut imports = String::new();
+        let mut functions = String::new();
         for module in self.modules.iter().filter(|one| is_module_name(&one.name)) {
             let name = &module.name;
             write_atomically(
                 &hidden_dir.join(format!("{name}.rs")),
-                module.source_for(part),
+                self.source_for(module, part),
             )?;
             declarations += &format!("pub mod r#{name};\n");
             let is_in_part = |test: &&GradedTest| part.includes(test.lab_part());
             for GradedTest { function, .. } in module.tests.iter().filter(is_in_part) {
-                entries += &format!("({function:?}, r#{name}::{function}), ");
+                imports += &format!("use self::r#{name}::{function};\n");
+                functions += &format!("{function} ");
+                // `#[test]` defines the same macro for an ignored test. So the build fails if the
+                // test gets an `#[ignore]` that cannot be seen in its source, as from `cfg_attr`.
+                declarations += &format!(
+                    "#[macro_export] macro_rules! write_ignore_directly_on_{function} \
+                     {{ () => {{}} }}\n"
+                );
             }
         }
 
@@ -207,25 +219,114 @@ impl HiddenTests {
         let module = format!(
             "mod hidden {{\n{declarations}\
              pub fn run_instead_of(_: &[harness::Test], _: &[harness::Test]) \
-             -> std::process::ExitCode {{ harness::run(&[{entries}]) }}\n}}\n"
+             -> std::process::ExitCode {{\n{imports}\
+             harness::run(&harness::tests! {{ {functions} }})\n}}\n}}\n"
         );
         write_atomically(&main_path, format!("{main}\n{module}"))?;
         Ok(hidden_dir)
+    }
+
+    /// Returns the source code of `module`, in which only the tests for `part` are still tests.
+    /// Every line keeps its number.
+    ///
+    /// Any other test, such as the unit test of a helper, may not compile or may have an attribute
+    /// that the lab's `#[test]` rejects. It becomes an ordinary function if other code may call it,
+    /// and is left out otherwise.
+    fn source_for(&self, module: &TestModule, part: LabPart) -> String {
+        let mut edits = Vec::new();
+        for item in &module.items {
+            let function = item.function.as_deref();
+            let test = module
+                .tests
+                .iter()
+                .find(|test| Some(test.function) == function);
+            if test.is_some_and(|test| part.includes(test.lab_part())) && !item.is_ignored {
+                continue;
+            }
+            let is_unused = function.is_some_and(|name| self.count_mentions(name) == 1);
+            let attribute = if is_unused {
+                "#[cfg(any())]"
+            } else {
+                "#[allow(unused)]"
+            };
+            for range in &item.test_attributes {
+                let line_ends = module.source[range.clone()].matches('\n');
+                edits.push((
+                    range.clone(),
+                    attribute.to_string() + &String::from_iter(line_ends),
+                ));
+            }
+            if let Some(offset) = item.pub_offset
+                && function.is_some_and(|name| name.starts_with("test_"))
+            {
+                edits.push((offset..offset, format!("{attribute} ")));
+            }
+        }
+        edits.sort_by_key(|(range, _)| range.start);
+        let mut source = module.source.clone();
+        for (range, text) in edits.into_iter().rev() {
+            source.replace_range(range, &text);
+        }
+        source
+    }
+
+    /// Returns how often the word `name` is in the code of all files.
+    fn count_mentions(&self, name: &str) -> usize {
+        let sources = self.modules.iter().map(|module| &module.source);
+        let tokens = sources.filter_map(|source| rules::tokens_without_docs_and_formatting(source));
+        tokens.flatten().filter(|token| token == name).count()
     }
 }
 
 impl TestModule {
     fn new(name: &str, bytes: &[u8]) -> TestModule {
-        let (tests, error) = match find_tests(name, bytes) {
-            Ok(tests) => (tests, None),
-            Err(error) => (Vec::new(), Some(format!("{error:#}"))),
-        };
-        TestModule {
+        let mut module = TestModule {
             name: name.to_string(),
             source: String::from_utf8_lossy(bytes).into_owned(),
-            tests: tests.leak(),
-            error,
+            items: Vec::new(),
+            tests: &[],
+            error: None,
+        };
+        if let Err(error) = module.find_tests(bytes) {
+            module.error = Some(format!("{error:#}"));
         }
+        module
+    }
+
+    /// Fills in the items and the tests of the file that contains `bytes`.
+    fn find_tests(&mut self, bytes: &[u8]) -> Result<()> {
+        ensure!(
+            is_module_name(&self.name),
+            "its name must start with a letter, and have only letters, digits and underscores"
+        );
+        let source = std::str::from_utf8(bytes).context("cannot read it as UTF-8")?;
+        let items = find_items(source)
+            .context("it has a syntax error, such as an unclosed bracket or string")?;
+        let mut tests: Vec<GradedTest> = Vec::new();
+        for item in items.iter().filter(|item| !item.is_ignored) {
+            let Some(function) = item
+                .function
+                .as_ref()
+                .filter(|name| name.starts_with("test_"))
+            else {
+                continue;
+            };
+            ensure!(
+                item.pub_offset.is_some(),
+                "write `pub fn {function}`, so that the grader can call it"
+            );
+            let test = describe_test(function, item.is_simulated)?;
+            ensure!(
+                tests
+                    .iter()
+                    .all(|other| other.part.lab() == test.part.lab()),
+                "it has tests for both labs. Give each lab a file of its own."
+            );
+            tests.push(test);
+        }
+        self.items = items;
+        self.tests = tests.leak();
+        Ok(())
     }
 
     /// Returns whether the file has a test for `part`. An invalid file is assumed to, unless all
@@ -240,52 +341,6 @@ impl TestModule {
         let mut functions = words.filter(|word| word.starts_with("test_"));
         functions.any(|name| split_test_name(name).is_none_or(|(_, own)| part.includes(own)))
     }
-
-    /// Returns the source code, in which the tests for other parts are not compiled. Every line
-    /// keeps its number.
-    fn source_for(&self, part: LabPart) -> String {
-        let mut source = self.source.clone();
-        for test in self.tests {
-            let name = test.function;
-            let is_used = self.source.matches(&format!("{name}(")).count() > 1;
-            if !part.includes(test.lab_part()) && !is_used {
-                let declaration = format!("pub fn {name}(");
-                source = source.replace(&declaration, &format!("#[cfg(any())] {declaration}"));
-            }
-        }
-        source
-    }
-}
-
-/// Returns the tests in the file whose name without `.rs` is `name`.
-fn find_tests(name: &str, bytes: &[u8]) -> Result<Vec<GradedTest>> {
-    ensure!(
-        is_module_name(name),
-        "its name must start with a letter, and have only letters, digits and underscores"
-    );
-    let source = std::str::from_utf8(bytes).context("cannot read it as UTF-8")?;
-    let tokens = rules::tokens_without_docs_and_formatting(source)
-        .context("it has a syntax error, such as an unclosed bracket or string")?;
-    let mut tests: Vec<GradedTest> = Vec::new();
-    for (index, function) in tokens.iter().enumerate() {
-        let before = &tokens[..index];
-        if !function.starts_with("test_") || before.last().is_none_or(|word| word != "fn") {
-            continue;
-        }
-        ensure!(
-            index >= 2 && before[index - 2] == "pub",
-            "write `pub fn {function}`, so that the grader can call it"
-        );
-        let test = describe_test(function)?;
-        ensure!(
-            tests
-                .iter()
-                .all(|other| other.part.lab() == test.part.lab()),
-            "it has tests for both labs. Give each lab a file of its own."
-        );
-        tests.push(test);
-    }
-    Ok(tests)
 }
 
 /// Splits a name such as `test_two_leaders_2a` into `two_leaders` and its part.
@@ -304,7 +359,7 @@ fn is_plain_identifier(name: &str) -> bool {
 }
 
 /// Returns the rubric's row for the test `function`, without points.
-fn describe_test(function: &str) -> Result<GradedTest> {
+fn describe_test(function: &str, is_simulated: bool) -> Result<GradedTest> {
     ensure!(
         is_plain_identifier(function),
         "rename {function}, because Autolab allows only ASCII letters in a problem's name"
@@ -324,7 +379,7 @@ fn describe_test(function: &str) -> Result<GradedTest> {
         seconds: ASSUMED_TEST_SECONDS,
         limit: DEFAULT_TIME_LIMIT,
         is_extra_credit: false,
-        is_simulated: false,
+        is_simulated,
         is_long: false,
     })
 }
@@ -402,7 +457,43 @@ mod tests {
         hidden.validate(LabPart::Lab2A, Path::new(".")).unwrap();
         assert!(hidden.validate(LabPart::Lab2C, Path::new(".")).is_err());
         let expected = elections.replace("pub fn test_b", "#[cfg(any())] pub fn test_b");
-        assert_eq!(hidden.modules[0].source_for(LabPart::Lab2A), expected);
+        assert_eq!(
+            hidden.source_for(&hidden.modules[0], LabPart::Lab2A),
+            expected
+        );
+    }
+
+    #[test]
+    fn attributes_decide_whether_and_how_a_test_is_graded() {
+        for (attributes, expected) in [
+            ("", Some(false)),
+            ("#[test]", Some(false)),
+            ("#[cfg_attr(rust_analyzer, test)]", Some(false)),
+            ("/// #[ignore]\n", Some(false)),
+            ("#[ignore] fn helper() {}", Some(false)),
+            ("#[test( simulated )]\r\n/// Text.\r\n", Some(true)),
+            ("#[test] #[ignore]", None),
+            ("#[ignore = \"a; b\"] // Text.\n#[test(simulated)]", None),
+        ] {
+            let source = format!("{attributes} pub fn test_a_2a() -> Result<(), ()> {{ Ok(()) }}");
+            let tests = read(&[("a.rs", &source)]).unwrap().tests(LabPart::Lab2A);
+            let is_simulated = tests.first().map(|test| test.is_simulated);
+            assert_eq!(is_simulated, expected, "{attributes}");
+        }
+    }
+
+    #[test]
+    fn a_test_that_is_not_graded_is_compiled_only_if_it_may_be_called() {
+        let source = "\u{feff}// é, alone\r\n#[test] pub fn test_a_2a() { called() }\r\n\
+                      #[test]\r\nfn called() {} mod unit { #[test] #[should_panic] fn alone() {} }";
+        let hidden = read(&[("a.rs", source)]).unwrap();
+        let expected = source
+            .replace("#[test]\r", "#[allow(unused)]\r")
+            .replace("#[test] #", "#[cfg(any())] #");
+        assert_eq!(
+            hidden.source_for(&hidden.modules[0], LabPart::Lab2A),
+            expected
+        );
     }
 
     #[test]

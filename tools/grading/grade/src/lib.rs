@@ -17,6 +17,7 @@ mod console;
 mod cpu_contention;
 mod exact_part;
 mod hidden_check;
+mod hidden_source;
 mod hidden_tests;
 mod hunt_stage;
 mod job;
