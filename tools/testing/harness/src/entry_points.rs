@@ -6,6 +6,15 @@ use crate::{child, parent, registry};
 use std::process::ExitCode;
 use std::time::Duration;
 
+/// Builds an array of [`Test`]s from function names that are separated by whitespace. A function
+/// may return a `Result`. If it has `#[test]`, its attributes still count.
+#[macro_export]
+macro_rules! tests {
+    ($($test:ident)*) => {
+        [$((stringify!($test), (|| $crate::registry::check_result($test())) as fn())),*]
+    };
+}
+
 /// Runs the tests that the command line selects, among `tests` and the functions that have
 /// `#[test]`. Call this from a test binary's `main`.
 pub fn run(tests: &'static [Test]) -> ExitCode {
