@@ -8,17 +8,11 @@
     reason = "clippy.toml allows unwrap in tests, but not in the functions that they call"
 )]
 
-#[path = "test_test/corrupt_input.rs"]
-mod corrupt_input;
-
-use labgob::{Bytes, Error, ErrorKind, LabDecoder, LabEncoder, decode, describe, encode};
+use labgob::{Bytes, LabDecoder, LabEncoder, decode, encode};
 use serde::de::DeserializeOwned;
-use serde::ser::SerializeMap;
-use serde::{Deserialize, Serialize, Serializer};
-use std::cell::Cell;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::fmt::Debug;
-use std::io::{self, Read, Write};
 use std::net::Ipv4Addr;
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -230,6 +224,17 @@ fn test_default() {
         .unwrap_err();
     assert_eq!(reply, dirty);
 }
+
+// Only the full handout has the rest of this file.
+
+#[path = "test_test/corrupt_input.rs"]
+mod corrupt_input;
+
+use labgob::{Error, ErrorKind, describe};
+use serde::Serializer;
+use serde::ser::SerializeMap;
+use std::cell::Cell;
+use std::io::{self, Read, Write};
 
 #[test]
 fn a_stream_decodes_in_the_order_of_encoding() {

@@ -73,6 +73,21 @@ pub fn check_logs_are_trimmed(cfg: &Config) {
     }
 }
 
+/// Checks that no snapshot is larger than `max_bytes`, after a test with one key and one client.
+#[track_caller]
+pub fn check_snapshot_sizes(cfg: &Config, max_bytes: usize) {
+    for (i, size) in cfg.snapshot_sizes().into_iter().enumerate() {
+        if size > max_bytes {
+            harness::record::focus_on_server(i);
+            panic!(
+                "snapshot too large ({size} > {max_bytes})\n  \
+                 server {i}'s snapshot has {size} bytes, for one key and one client\n  \
+                 help: a snapshot must not grow with the number of operations"
+            );
+        }
+    }
+}
+
 /// Lists the size of each server's Raft state and snapshot, one server per line.
 fn describe_state_and_snapshot_sizes(cfg: &Config) -> String {
     let snapshot_sizes = cfg.snapshot_sizes();
