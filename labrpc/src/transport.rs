@@ -1,4 +1,5 @@
-//! Carries RPCs to a server in another process, for `make serve`. The Go lab has nothing like it.
+//! Carries RPCs to a server in another process, for the full handout's `make serve`. The Go lab has
+//! nothing like it.
 
 use crate::reply_callback::{CompletingThread, ReplyCallback};
 use crate::runtime::go;

@@ -2,8 +2,8 @@
 
 /// Logs a line for debugging (Go: `DPrintf`).
 ///
-/// The line is printed if the program runs with `RUST_LOG=debug`. With `RUST_LOG=raft=debug`, only
-/// lines from the `raft` crate are printed.
+/// The line is printed if the program runs with `RUST_LOG=debug`. In the full handout's tests,
+/// `RUST_LOG=raft=debug` prints only the lines from the `raft` crate.
 #[macro_export]
 macro_rules! dprintf {
     ($($arg:tt)+) => {{
@@ -13,8 +13,7 @@ macro_rules! dprintf {
     }};
 }
 
-/// Makes `dprintf!` print in a unit test if `RUST_LOG` is set. The lab's tests have their own
-/// logger.
+/// Makes `dprintf!` print if `RUST_LOG` is set, in a unit test or in the minimal handout's tests.
 #[doc(hidden)]
 pub fn install_unit_test_logger() {
     if log::max_level() == log::LevelFilter::Off

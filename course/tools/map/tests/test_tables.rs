@@ -105,7 +105,7 @@ fn assignments_state_the_points_of_each_test() {
         });
         let expected: Vec<String> = groups.map(format_points_row).collect();
 
-        let text = read_file(page);
+        let text = read_file(page).replace(" <!-- full row -->", "");
         let (_, section) = text.split_once("\n## Points\n").expect("a Points section");
         let (_, rows) = section.split_once("| ---: |\n").expect("a table of points");
         let actual: Vec<&str> = rows.lines().take_while(|row| !row.is_empty()).collect();
@@ -215,7 +215,8 @@ fn documentation_files() -> Vec<String> {
 }
 
 /// Only docs/tests.md states the default time limit. Elsewhere the number could mislead, because a
-/// test can have its own limit, and only docs/tests.md lists those exceptions.
+/// test can have its own limit, and only docs/tests.md lists those exceptions. The minimal
+/// handout has neither that page nor any exception, so its README states the limit too.
 #[test]
 fn no_other_page_states_the_time_limit() {
     let phrases = ["s", "seconds", "virtual"]
@@ -223,9 +224,9 @@ fn no_other_page_states_the_time_limit() {
     let mut pages = documentation_files();
     pages.retain(|page| {
         let text = read_file(page).replace('\n', " ");
-        page != "docs/tests.md" && phrases.iter().any(|phrase| text.contains(phrase))
+        phrases.iter().any(|phrase| text.contains(phrase))
     });
-    assert_no_problems("link to docs/tests.md instead of stating the limit", &pages);
+    assert_eq!(pages, ["course/minimal/README.md", "docs/tests.md"]);
 }
 
 #[test]
