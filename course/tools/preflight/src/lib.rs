@@ -57,6 +57,9 @@ fn read_test_names(workspace: &Path, package: &str) -> Result<BTreeSet<String>> 
     read_crate(workspace, &format!("{package}/src/lib.rs"))?;
     let mut names = BTreeSet::new();
     let folder = workspace.join(package).join("tests");
+    if !folder.exists() {
+        return Ok(names);
+    }
     for entry in
         fs::read_dir(&folder).with_context(|| format!("cannot read {}", folder.display()))?
     {

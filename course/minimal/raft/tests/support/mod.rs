@@ -1,0 +1,3 @@
+//! The helpers that `config.rs` and the tests build on.
+
+pub mod harness;
