@@ -21,9 +21,10 @@ fn the_script_has_the_rubrics_points_tests_and_problems() {
         actual.push(Vec::from_iter(line.split_whitespace()).join(" "));
     }
     let mut expected = Vec::new();
-    for test in LabPart::Lab3A.tests() {
+    for test in [LabPart::Lab2.tests(), LabPart::Lab3.tests()].concat() {
+        let seconds = (1.5 * test.seconds).ceil();
         expected.push(format!(
-            "{} {} {}",
+            "{} {seconds} {} {}",
             test.points, test.function, test.problem
         ));
     }
@@ -33,15 +34,23 @@ fn the_script_has_the_rubrics_points_tests_and_problems() {
 #[test]
 fn the_script_takes_the_submitted_files() {
     let paths = Vec::from_iter(Lab::Three.files().iter().map(|file| file.path));
-    assert_eq!(read_setting("FILES"), paths.join(" "));
+    assert_eq!(read_setting("LAB_3_FILES"), paths.join(" "));
 }
 
 #[test]
 fn the_scripts_time_limits_suit_every_test() {
-    let min_seconds: f64 = read_setting("MIN_TEST_SECONDS").parse().unwrap();
-    let max_seconds: f64 = read_setting("MAX_TEST_SECONDS").parse().unwrap();
-    for test in LabPart::Lab3A.tests() {
-        assert!(1.5 * test.seconds <= min_seconds, "{test:?}");
-        assert!(test.limit.as_secs_f64() < max_seconds, "{test:?}");
+    let read_seconds = |name| read_setting(name).parse::<f64>().unwrap();
+    for name in ["2", "2A", "2B", "2C", "3", "3A", "3B"] {
+        let min_seconds = match name {
+            "2" | "3" => read_seconds("MIN_TEST_SECONDS_IN_WHOLE_LAB"),
+            _ => read_seconds("MIN_TEST_SECONDS"),
+        };
+        let mut reserved = 0.0;
+        for test in name.parse::<LabPart>().unwrap().tests() {
+            reserved += min_seconds.max((1.5 * test.seconds).ceil());
+            assert!(test.limit.as_secs_f64() < read_seconds("MAX_TEST_SECONDS"));
+        }
+        // The rest is for the build, and for a test that hangs until its own limit.
+        assert!(reserved < read_seconds("JOB_SECONDS") - 150.0, "{name}");
     }
 }
