@@ -6,6 +6,7 @@ help-course: help-students
 	@echo "For instructors (see course/README.md)"
 	@echo "  make lab3.tar          Build the student handout. Use lab2.tar if you assign Lab 2."
 	@echo "                         WITH_RAFT=1 includes a working Raft, also in make assessment."
+	@echo "                         MINIMAL=1 leaves out the tools, also in make assessment."
 	@echo "  make assessment        Build lab3-assessment.tar for Autolab. LAB selects the part."
 	@echo "  make gradescope        Build lab3-gradescope.zip for Gradescope. LAB selects the part."
 	@echo "  make open HANDIN=FILE  Turn a submission into a workspace. LAB selects the part, and"
@@ -48,7 +49,8 @@ FORMATTED = --all
 DOCUMENTED = --workspace
 doc: export RUSTDOCFLAGS = -D warnings
 
-PACK_HANDOUT = course/starter/pack$(if $(call IS_ON,WITH_RAFT), --with-raft)
+MINIMAL_OPTION = $(if $(call IS_ON,MINIMAL), --minimal)
+PACK_HANDOUT = course/starter/pack$(if $(call IS_ON,WITH_RAFT), --with-raft)$(MINIMAL_OPTION)
 
 lab2.tar lab3.tar:
 	$(PACK_HANDOUT) $@
@@ -75,10 +77,10 @@ ASSESS = $(QUIET_CARGO) run --package autolab --bin assessment -- $(LAB_NAME)
 
 assessment:
 	$(PACK_HANDOUT) $(HANDOUT)
-	$(ASSESS)-assessment.tar --name $(LAB_NAME) --part $(call QUERY_LAB,part) --handout $(HANDOUT) $(ASSESSMENT)
+	$(ASSESS)-assessment.tar --name $(LAB_NAME) --part $(call QUERY_LAB,part) --handout $(HANDOUT)$(MINIMAL_OPTION) $(ASSESSMENT)
 
 gradescope:
-	$(ASSESS)-gradescope.zip --gradescope --part $(call QUERY_LAB,part) $(GRADESCOPE)
+	$(ASSESS)-gradescope.zip --gradescope --part $(call QUERY_LAB,part)$(MINIMAL_OPTION) $(GRADESCOPE)
 
 # FOLDER chooses among several workspaces in the submission. Students choose these names, so
 # neither make nor the shell may expand them.

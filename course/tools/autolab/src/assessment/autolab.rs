@@ -35,7 +35,7 @@ pub fn write_assessment_tar(options: &Options) -> Result<()> {
     let yaml = settings::render_yaml(options, &now, handout_name)?;
     let ruby_module = settings::render_ruby_module(&name);
     let (makefile, autograde_tar) = match &handout {
-        Some(handout) if options.grade_with_cargo => (
+        Some(handout) if options.uses_cargo_script() => (
             cargo_job::render_makefile(options)?,
             cargo_job::build_autograde_tar(options, &handout.contents)?,
         ),

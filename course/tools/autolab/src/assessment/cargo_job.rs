@@ -47,19 +47,24 @@ mod tests {
 
     #[test]
     fn options_that_the_script_lacks_are_rejected() {
-        for (args, expected) in [("--part 2A", "only 3A"), ("--hunt 60", "--hunt=60")] {
+        for (args, expected) in [
+            ("--part 2D", "Leave it out to grade 2D"),
+            ("--hunt 60", "--hunt=60"),
+            ("--minimal --part 2D", "no tests for 2D"),
+            ("--minimal --require-failover", "needs the full handout"),
+        ] {
             let error = parse(args).validate().unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");
         }
     }
 
     #[test]
-    fn the_makefile_passes_only_the_scripts_own_option() {
-        let options = parse("--part 3A --require-failover --rust-version 1.90.1");
+    fn the_makefile_passes_the_part_and_the_scripts_own_option() {
+        let options = parse("--part 2B --require-failover --rust-version 1.90.1");
         options.validate().unwrap();
         let makefile = render_makefile(&options).unwrap();
-        let expected_start =
-            "HANDIN = lab3-handin.tar\nOPTIONS = --require-failover\nRUST_VERSION = 1.90.1\n";
+        let expected_start = "HANDIN = lab2b-handin.tar\nOPTIONS = --part 2B --require-failover\n\
+             RUST_VERSION = 1.90.1\n";
         assert!(makefile.starts_with(expected_start), "{makefile}");
     }
 }

@@ -1,7 +1,7 @@
 //! The command-line options and their validation.
 
 use crate::rust_version::RustVersion;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use clap::{CommandFactory, FromArgMatches, Parser};
 use grade::{Clock, HiddenFeedback, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use jiff::tz::TimeZone;
@@ -79,7 +79,10 @@ pub struct Options {
     pub gradescope: bool,
     /// Make Autolab's jobs run course/grade-with-cargo instead of the lab's grader
     #[arg(long, requires = "handout", conflicts_with_all = ["gradescope", "timeout", "hidden"])]
-    pub grade_with_cargo: bool,
+    grade_with_cargo: bool,
+    /// The handout is the minimal one. This implies --grade-with-cargo
+    #[arg(long)]
+    pub minimal: bool,
     /// The options for the grader in each job.
     #[command(flatten)]
     pub grading: grade::Options,
@@ -169,10 +172,21 @@ impl Options {
         args.trim_start().to_string()
     }
 
-    /// Returns the arguments for `grade-with-cargo`: the grader options, except for the part.
+    /// Returns whether the jobs run `course/grade-with-cargo` instead of the lab's grader.
+    pub fn uses_cargo_script(&self) -> bool {
+        self.grade_with_cargo || self.minimal
+    }
+
+    /// Returns the arguments for `grade-with-cargo`.
     pub fn cargo_script_args(&self) -> Vec<&str> {
+        let mut args = vec!["--part", self.grading.lab_part().as_str()];
+        args.extend(self.grader_args_except_part());
+        args
+    }
+
+    fn grader_args_except_part(&self) -> impl Iterator<Item = &str> {
         let args = self.forwarded_args.split_whitespace();
-        args.filter(|arg| !arg.starts_with("--part=")).collect()
+        args.filter(|arg| !arg.starts_with("--part="))
     }
 
     /// Checks that the options are valid, and that a job has enough time for the grading that they
@@ -181,6 +195,9 @@ impl Options {
         validate_assessment_name(&self.assessment_name())?;
         self.time_zone()?;
         self.rust_version()?;
+        if self.minimal {
+            return self.validate_minimal_handout();
+        }
         if self.grade_with_cargo {
             return self.validate_cargo_script_args();
         }
@@ -193,12 +210,33 @@ impl Options {
         self.validate_job_timeout()
     }
 
+    fn validate_minimal_handout(&self) -> Result<()> {
+        ensure!(
+            self.grading.lab_part() != LabPart::Lab2D,
+            "the minimal handout has no tests for 2D. Leave out MINIMAL=1, or assign 3B instead."
+        );
+        let option = self
+            .grader_args_except_part()
+            .next()
+            .or(self.gradescope.then_some("Gradescope"))
+            .or(self.timeout.map(|_| "--timeout"))
+            .or(self.grading.hidden_tests().map(|_| "--hidden"));
+        if let Some(option) = option {
+            bail!(
+                "{option} needs the full handout, because the minimal one is graded only by its \
+                 own tests, with course/grade-with-cargo. Leave out {option} or MINIMAL=1."
+            );
+        }
+        ensure!(self.handout.is_some(), "--minimal needs --handout FILE");
+        Ok(())
+    }
+
     fn validate_cargo_script_args(&self) -> Result<()> {
         ensure!(
-            self.grading.lab_part() == LabPart::Lab3A,
-            "--grade-with-cargo grades only 3A. Leave it out to grade another part."
+            self.grading.lab_part() != LabPart::Lab2D,
+            "--grade-with-cargo grades only the Go lab's tests. Leave it out to grade 2D."
         );
-        for arg in self.cargo_script_args() {
+        for arg in self.grader_args_except_part() {
             ensure!(
                 arg == "--require-failover",
                 "--grade-with-cargo does not support {arg}. Leave out one of the two."

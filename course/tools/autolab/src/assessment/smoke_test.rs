@@ -22,13 +22,13 @@ pub fn grade_one_test(options: &Options) -> Result<()> {
         println!("note: the grader was not tried, because this machine's Rust is not {version}.");
         return Ok(());
     }
-    if options.grade_with_cargo && !cfg!(target_os = "linux") {
+    if options.uses_cargo_script() && !cfg!(target_os = "linux") {
         println!("note: grade-with-cargo was not tried, because it needs Linux.");
         return Ok(());
     }
     println!("Grading one test of a correct solution with Rust {version}...");
     let output = match &options.handout {
-        Some(handout) if options.grade_with_cargo => run_cargo_script(options, handout)?,
+        Some(handout) if options.uses_cargo_script() => run_cargo_script(options, handout)?,
         _ => run_grader(options)?,
     };
     let stdout = String::from_utf8_lossy(&output.stdout);
@@ -69,9 +69,15 @@ fn run_grader(options: &Options) -> Result<Output> {
 fn run_cargo_script(options: &Options, handout: &Path) -> Result<Output> {
     let workspace = &options.grading.workspace;
     let folder = tempfile::tempdir()?;
-    let status = Command::new(workspace.join("course/starter/unpack-built"))
-        .args([handout, folder.path()])
-        .status()?;
+    let status = if options.minimal {
+        // The script builds this handout quickly enough.
+        let mut tar = Command::new("tar");
+        tar.args(["--strip-components=1", "-xf"]).arg(handout);
+        tar.arg("-C").arg(folder.path()).status()?
+    } else {
+        let mut unpack = Command::new(workspace.join("course/starter/unpack-built"));
+        unpack.args([handout, folder.path()]).status()?
+    };
     ensure!(status.success(), "cannot build {}", handout.display());
 
     let mut archive = TarWriter::new();
@@ -81,9 +87,12 @@ fn run_cargo_script(options: &Options, handout: &Path) -> Result<Output> {
     }
     let submission = folder.path().join("submission.tar");
     fs::write(&submission, archive.finish()?)?;
+    let tests = options.grading.lab_part().tests().iter();
+    let quickest = tests.min_by(|a, b| a.seconds.total_cmp(&b.seconds));
+    let quickest = quickest.context("the part has no tests")?;
     Ok(Command::new(workspace.join(SCRIPT_PATH))
         .args(options.cargo_script_args())
-        .args(["--only", "test_one_partition_progress_in_majority_3a"])
+        .args(["--only", quickest.function])
         .args([folder.path(), &submission])
         .output()?)
 }

@@ -2,10 +2,12 @@
 //! Markdown file only as a download.
 
 use crate::options::Options;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use grade::lab::LabPart;
 use pulldown_cmark::{Event, HeadingLevel, Parser, Tag, TagEnd, html};
-use std::fs;
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
 
 /// The HTML that precedes the assignment's text: the doctype, the character set and the style
 /// sheet.
@@ -26,13 +28,17 @@ const POINTS_HEADING: &str = "\n## Points\n";
 /// Returns the assignment page, with the points that the instructor has configured.
 ///
 /// The assignment links to the submission instructions, but Autolab can show only one page. The
-/// instructions are therefore appended to the page as its last section.
+/// instructions are therefore appended to the page as its last section. Those for the minimal
+/// handout are its README.
 pub fn render_page(options: &Options) -> Result<String> {
-    let assignment = read_manual_page(options, &options.lab_name())?;
+    let assignment = read_page(options, &format!("docs/{}.md", options.lab_name()))?;
     let assignment = replace_points_section(&assignment, options)?;
     let (title, body) = assignment.split_once('\n').unwrap_or_default();
     let assignment = format!("{title}\n\n{}\n{body}", describe_first_steps(options));
-    let submitting = read_manual_page(options, "submitting")?;
+    let submitting = match options.minimal {
+        true => read_page(options, "README.md")?,
+        false => read_page(options, "docs/submitting.md")?,
+    };
     let mut page = HTML_HEAD.to_string();
     html::push_html(&mut page, parse_without_relative_links(&assignment));
     html::push_html(
@@ -57,18 +63,34 @@ fn describe_first_steps(options: &Options) -> String {
         LabPart::Lab3 => "parts 3A and 3B".to_string(),
         _ => format!("only part {part}"),
     };
+    let test_command = match options.minimal {
+        true if part == LabPart::Lab3 => "make lab3a lab3b".to_string(),
+        true => format!("make lab{part}").to_lowercase(),
+        false => format!("make next LAB={part}"),
+    };
     format!(
         "1. {handout}, and follow its `README.md`.\n\
-         2. This assessment grades **{graded}**. Test your code with `make next LAB={part}`.\n\
+         2. This assessment grades **{graded}**. Test your code with `{test_command}`.\n\
          3. Run `make handin LAB={part}`, and upload `{}`.\n",
         part.submission_file_name()
     )
 }
 
-/// Reads `docs/<name>.md` from the workspace.
-fn read_manual_page(options: &Options, name: &str) -> Result<String> {
-    let path = options.grading.workspace.join(format!("docs/{name}.md"));
-    fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))
+/// Reads a page from the workspace, or from the minimal handout, whose pages are shorter.
+fn read_page(options: &Options, page: &str) -> Result<String> {
+    let Some(handout) = options.handout.as_ref().filter(|_| options.minimal) else {
+        let path = options.grading.workspace.join(page);
+        return fs::read_to_string(&path)
+            .with_context(|| format!("cannot read {}", path.display()));
+    };
+    for entry in tar::Archive::new(File::open(handout)?).entries()? {
+        let entry = entry?;
+        // The first part of each path is the handout's folder.
+        if entry.path()?.iter().skip(1).eq(Path::new(page)) {
+            return Ok(io::read_to_string(entry)?);
+        }
+    }
+    bail!("{} has no {page}", handout.display())
 }
 
 /// Returns a sentence that states the points for full marks, and any extra credit.
@@ -161,7 +183,7 @@ mod tests {
             ),
         ] {
             let options = parse_test_command_line(args);
-            let original = read_manual_page(&options, &options.lab_name()).unwrap();
+            let original = read_page(&options, &format!("docs/{}.md", options.lab_name())).unwrap();
             let assignment = replace_points_section(&original, &options).unwrap();
             assert!(assignment.contains(expected), "{assignment}");
             assert!(!assignment.contains("Unless your course"), "{assignment}");
