@@ -87,6 +87,16 @@ pub const FUNCTION_CHECKS: &[FunctionCheck] = &[
         "Every shell script passes shellcheck, and those for macOS need only sh.",
     ),
     check(
+        "minimal/platforms",
+        platforms::check_minimal_handout,
+        "The minimal handout compiles without warnings for macOS and Windows, and on old Rust.",
+    ),
+    check(
+        "minimal/tar",
+        starter::check_minimal_archive,
+        "The minimal handout contains no solution, unless it provides a Raft.",
+    ),
+    check(
         "platforms/aarch64",
         platforms::check_aarch64,
         "The two CPU-specific crates compile without warnings for Linux on aarch64.",

@@ -150,6 +150,18 @@ fn unpack_handout(context: &Context<'_>) -> Result<()> {
     Ok(())
 }
 
+/// Packs the minimal handout with these further options, and changes into an unpacked copy.
+pub fn enter_minimal_handout(context: &Context<'_>, options: &[&str]) -> Result<()> {
+    let shell = &context.shell;
+    let pack = context.root.join("course/starter/pack");
+    shell.change_dir(&context.scratch);
+    shell.remove_path("lab3")?;
+    context.run(cmd!(shell, "{pack} --minimal {options...} lab3.tar"))?;
+    context.run(cmd!(shell, "tar -xf lab3.tar"))?;
+    shell.change_dir("lab3");
+    Ok(())
+}
+
 /// Returns the paths of the files that a student submits for a lab or a part.
 pub fn student_files(context: &Context<'_>, part: &str) -> Result<Vec<String>> {
     let list = fs::read_to_string(context.root.join(STUDENT_FILES_LIST))?;

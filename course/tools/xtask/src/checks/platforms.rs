@@ -2,7 +2,7 @@
 //! emulated aarch64.
 
 use crate::context::Context;
-use crate::workspace::workspace_packages;
+use crate::workspace::{enter_minimal_handout, workspace_packages};
 use anyhow::{Context as _, Result, ensure};
 use std::path::{Path, PathBuf};
 use xshell::{Cmd, cmd};
@@ -27,6 +27,15 @@ pub fn check_macos(context: &Context<'_>) -> Result<()> {
 pub fn check_windows(context: &Context<'_>) -> Result<()> {
     let packages = ["raft", "kvraft", "handin"].map(String::from);
     lint_for_target(context, "x86_64-pc-windows-msvc", &packages)
+}
+
+pub fn check_minimal_handout(context: &Context<'_>) -> Result<()> {
+    enter_minimal_handout(context, &[])?;
+    context.run(cmd!(context.shell, "cargo fmt --all --check"))?;
+    let packages = ["raft", "kvraft", "labrpc", "labgob", "test-attribute"].map(String::from);
+    lint_for_target(context, "aarch64-apple-darwin", &packages)?;
+    lint_for_target(context, "x86_64-pc-windows-msvc", &packages)?;
+    check_oldest_rust(context)
 }
 
 pub fn check_musl(context: &Context<'_>) -> Result<()> {

@@ -5,7 +5,8 @@ use crate::failure::run_replay_command;
 use crate::lab_tools::{compile_tests, list_tests};
 use crate::output::{Output, compile_regex};
 use crate::workspace::{
-    apply_solution, enter_copy_of, file_name, list_files, student_files, tracked_files,
+    apply_solution, enter_copy_of, enter_minimal_handout, file_name, list_files, student_files,
+    tracked_files,
 };
 use anyhow::{Result, ensure};
 use std::collections::HashSet;
@@ -61,13 +62,29 @@ pub fn check_archive(context: &Context<'_>) -> Result<()> {
     ] {
         ensure!(shell.path_exists(path), "the handout lacks {path}");
     }
+    assert_nothing_leaks(context)
+}
+
+pub fn check_minimal_archive(context: &Context<'_>) -> Result<()> {
+    let shell = &context.shell;
+    enter_minimal_handout(context, &["--with-raft"])?;
+    let provided_raft = context.root.join("course/starter/provided-raft");
+    ensure!(
+        shell.read_file("raft/src/raft.rs")? == context.read(shell.cmd(provided_raft))?,
+        "raft.rs is not the provided Raft"
+    );
+    enter_minimal_handout(context, &[])?;
+    assert_nothing_leaks(context)
+}
+
+fn assert_has_starter_code(context: &Context<'_>) -> Result<()> {
     for path in student_files(context, "3")? {
         ensure!(
-            shell.read_file(&path)? == read_starter_code(context, &path)?,
+            context.shell.read_file(&path)? == read_starter_code(context, &path)?,
             "{path} is not the starter code"
         );
     }
-    assert_nothing_leaks(context)
+    Ok(())
 }
 
 fn read_starter_code(context: &Context<'_>, path: &str) -> Result<String> {
@@ -77,6 +94,7 @@ fn read_starter_code(context: &Context<'_>, path: &str) -> Result<String> {
 
 /// Fails if the handout in the current folder quotes or mentions material meant for instructors.
 fn assert_nothing_leaks(context: &Context<'_>) -> Result<()> {
+    assert_has_starter_code(context)?;
     let solution_lines = solution_only_lines(context)?;
     ensure!(!solution_lines.is_empty(), "no solution was found");
     let course_terms = compile_regex("(?i)mutants|reference solution|starter-check")?;
