@@ -13,21 +13,25 @@ help:
 
 lab2 lab2a lab2b lab2c: PACKAGE = raft
 lab3a lab3b: PACKAGE = kvraft
+TEST_FILE = $(PACKAGE)/tests/test_test.rs
 BUILD_TESTS = cargo test --package $(PACKAGE) --test test_test --no-run
 
 # `cargo test` runs tests in alphabetical order. To keep Go's order, this takes their names from
-# the source, runs each test separately, and hides the summary of each run.
+# the source, runs each test separately, and hides the summary of each run. With more than one
+# thread, Rust prints a test's name after its output.
 lab2 lab2a lab2b lab2c lab3a lab3b:
 	$(BUILD_TESTS)
 	@set -o pipefail; passed=0; failed=0; \
 	program=$$($(BUILD_TESTS) --message-format=json 2>/dev/null | \
 	  sed -n 's/.*"executable":"\([^"]*\)".*/\1/p'); \
-	for name in $$(sed -n 's/^fn \(test_.*_$(@:lab%=%)[abc]*\)().*/\1/p' $(PACKAGE)/tests/test_test.rs); do \
+	enabled=$$("$$program" --list | grep -vxFf <("$$program" --list --ignored)); \
+	for name in $$(sed -n 's/^fn \(test_.*_$(@:lab%=%)[abc]*\)().*/\1/p' $(TEST_FILE)); do \
+	  [[ $$enabled = *"$$name:"* ]] || { echo "test $$name ... ignored"; continue; }; \
 	  if "$$program" --exact $$name --test-threads=2 | \
 	    grep --line-buffered -avxE " *|running 1 test|failures:|    $$name|test result: .*"; \
 	  then ((++passed)); else ((++failed)); fi; \
 	done; \
-	echo "$$passed passed, $$failed failed"; [ $$failed = 0 ]
+	echo "$$passed passed, $$failed failed"; ((passed > 0 && failed == 0))
 
 test:
 	cargo test --workspace --no-fail-fast
@@ -49,7 +53,7 @@ handin:
 	  grep -vxF $(addprefix -e ,$(SUBMITTED) $(PROVIDED)) >&2; then \
 	  echo "make handin: your code needs the files above, but a submission has only" \
 	    "$(notdir $(SUBMITTED))." >&2; \
-	  echo "Move each file's text into one of those, by writing mod NAME { ... } for mod NAME;" >&2; \
+	  echo 'Replace each line "mod NAME;" by "mod NAME { ... }", around the text of its file.' >&2; \
 	  exit 1; \
 	fi
 	COPYFILE_DISABLE=1 tar -chf $(ARCHIVE) -C raft/src raft.rs \

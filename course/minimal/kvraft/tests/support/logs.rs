@@ -1,6 +1,6 @@
 //! Checks the sizes of the logs and snapshots in Lab 3B, as "Size limits" in docs/lab3.md says.
 //!
-//! These checks count polls instead of seconds, so that a busy machine cannot fail a solution.
+//! These checks count polls instead of seconds, so a pause of the whole process costs nothing.
 
 use crate::config::Config;
 use std::thread::sleep;
@@ -22,7 +22,7 @@ pub fn check_logs_are_trimmed(cfg: &Config) {
         if size <= 2 * max {
             return;
         }
-        // A server that is still catching up gets ten times as long.
+        // Wait up to ten times as long while any size is still changing.
         let sizes = [cfg.log_sizes(), cfg.snapshot_sizes()].concat();
         unchanged = if sizes == previous { unchanged + 1 } else { 0 };
         assert!(
@@ -42,6 +42,7 @@ pub fn check_snapshot_sizes(cfg: &Config, max: usize) {
 }
 
 /// Sleeps for `duration` while clients work, and checks that some server keeps trimming its log.
+/// Go has no such check.
 #[track_caller]
 pub fn sleep_watching_logs(cfg: &Config, duration: Duration) {
     let Some(max) = cfg.maxraftstate else {

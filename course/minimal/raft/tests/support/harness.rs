@@ -1,12 +1,12 @@
-//! Does for both labs' tests what Go's runtime and `go test` do for the Go lab's.
+//! Runs the tests of both labs, in place of Go's runtime and `go test`.
 //!
 //! Rust cannot stop a thread, and a panic normally ends only its own thread. So each test runs in
-//! a child process, which exits at the first panic, at the time limit, or when the test returns.
+//! a child process, which exits after a panic, at the time limit, or when the test returns.
 #![allow(dead_code, reason = "each lab uses only some of these functions")]
 
 use crossbeam_channel::{Receiver, bounded};
 use parking_lot::Mutex;
-use std::io::{self, BufRead, BufReader, Write};
+use std::io::{self, BufRead, BufReader, Write, stdout};
 use std::panic;
 use std::process::{Command, ExitCode, ExitStatus, Termination, exit};
 use std::sync::LazyLock;
@@ -27,8 +27,10 @@ const KILL_TASK_NAME: &str = "kill";
 /// The variable that is set in a child process. Set it yourself to run one test in a debugger.
 const CHILD_VARIABLE: &str = "LAB_TEST_PROCESS";
 
-/// The exit code of a child whose test passed. It is not 0, so that no early exit counts as a pass.
+// A child's exit codes. None is 0, so that `exit(0)` in a solution does not count as a pass.
+const FAILED_EXIT_CODE: i32 = 1;
 const PASSED_EXIT_CODE: i32 = 24;
+const TIMEOUT_EXIT_CODE: i32 = 25;
 
 static START_TIME: LazyLock<Instant> = LazyLock::new(Instant::now);
 static PENDING_CALLS: Mutex<Vec<PendingCall>> = Mutex::new(Vec::new());
@@ -36,12 +38,11 @@ static PENDING_CALLS: Mutex<Vec<PendingCall>> = Mutex::new(Vec::new());
 /// Locked while a panic is printed, so that the test cannot pass meanwhile.
 static HAS_PASSED: Mutex<bool> = Mutex::new(false);
 
-/// A call into the solution that has not returned yet.
+/// A call into the solution that has neither returned nor caused a warning.
 struct PendingCall {
     thread: ThreadId,
     description: String,
     start_time: Instant,
-    has_warning: bool,
 }
 
 /// Runs a test in a child process, and fails if the test does. Every `#[test]` calls this, with
@@ -52,16 +53,19 @@ pub fn run_test<T: Termination>(path: &str, test: fn() -> T) {
     }
     let (_, name) = path.split_once("::").expect("a path has a crate");
     let status = run_child(name).expect("cannot start a process");
-    if status.code() != Some(PASSED_EXIT_CODE) {
-        if status.code() != Some(1) {
-            let _ = writeln!(io::stdout(), "the test's process ended ({status})");
-        }
-        // The child has printed why it failed, so panic without another message.
-        panic::resume_unwind(Box::new(()));
-    }
+    let seconds = TEST_TIME_LIMIT.as_secs();
+    let _ = match status.code() {
+        Some(PASSED_EXIT_CODE) => return,
+        Some(FAILED_EXIT_CODE) => Ok(()),
+        Some(TIMEOUT_EXIT_CODE) => writeln!(stdout(), "test took longer than {seconds} seconds"),
+        _ => writeln!(stdout(), "the test's process ended ({status})"),
+    };
+    // The cause has been printed, so panic without another message.
+    panic::resume_unwind(Box::new(()));
 }
 
 /// Starts this program again to run only the test `name`, and shows its output as it arrives.
+/// It avoids `println!`, whose output Rust's test runner would hold back.
 fn run_child(name: &str) -> io::Result<ExitStatus> {
     // Even with `--test-threads`, tests must not disturb each other's timing.
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -77,8 +81,7 @@ fn run_child(name: &str) -> io::Result<ExitStatus> {
     for line in BufReader::new(reader).split(b'\n') {
         let line = line?;
         if line != b"running 1 test" {
-            // Rust's test runner would hold back the output of `println!`.
-            let _ = io::stdout().write_all(&[&line[..], b"\n"].concat());
+            let _ = stdout().write_all(&[&line[..], b"\n"].concat());
         }
     }
     child.wait()
@@ -90,14 +93,17 @@ fn run_as_child<T: Termination>(test: fn() -> T) -> ! {
     labgob::track_types(Default::default());
     exit_on_panic();
     thread::spawn(check_timeout);
+    thread::spawn(warn_about_stuck_calls);
 
-    let is_ok = test().report() == ExitCode::SUCCESS;
+    if test().report() != ExitCode::SUCCESS {
+        exit(FAILED_EXIT_CODE);
+    }
     let _no_panic = HAS_PASSED.lock();
-    exit(if is_ok { PASSED_EXIT_CODE } else { 1 })
+    exit(PASSED_EXIT_CODE)
 }
 
-/// Makes a panic on any thread fail the test. Once the test has passed, a panic on one of the
-/// solution's own threads only causes a warning, because `kill` may have closed its channel.
+/// Makes a panic on any thread fail the test. Once the test has passed, that holds only for the
+/// test's own thread and for `kill`, because other threads may find their channels closed.
 fn exit_on_panic() {
     let test_thread = thread::current().id();
     let print_panic = panic::take_hook();
@@ -113,7 +119,7 @@ fn exit_on_panic() {
         }
         let is_in_kill = task.as_deref() == Some(KILL_TASK_NAME);
         if !*has_passed || is_in_kill || thread::current().id() == test_thread {
-            exit(1);
+            exit(FAILED_EXIT_CODE);
         }
         warn("a thread panicked after the test had passed");
         drop(has_passed);
@@ -124,30 +130,21 @@ fn exit_on_panic() {
     }));
 }
 
-/// Names each call that is stuck, and fails the test at its time limit. Go's `checkTimeout` runs
-/// only when a test ends.
+/// Ends the test at its time limit, whereas Go's `checkTimeout` runs only when a test ends. This
+/// prints nothing, because a stuck thread may hold the lock on the output.
 fn check_timeout() {
-    while !time_left().is_zero() {
-        thread::sleep(Duration::from_millis(100));
-        for call in PENDING_CALLS.lock().iter_mut() {
-            if !call.has_warning && call.start_time.elapsed() >= STUCK_CALL_TIME {
-                call.has_warning = true;
-                warn(&call.describe());
-            }
-        }
-    }
-    let seconds = TEST_TIME_LIMIT.as_secs();
-    eprintln!("test took longer than {seconds} seconds");
-    for call in PENDING_CALLS.lock().iter().filter(|call| call.has_warning) {
-        eprintln!("  {}", call.describe());
-    }
-    exit(1);
+    thread::sleep(time_left());
+    exit(TIMEOUT_EXIT_CODE);
 }
 
-impl PendingCall {
-    fn describe(&self) -> String {
-        let seconds = self.start_time.elapsed().as_secs();
-        format!("{} has not returned for {seconds} s", self.description)
+fn warn_about_stuck_calls() {
+    loop {
+        thread::sleep(Duration::from_millis(100));
+        let is_stuck = |call: &mut PendingCall| call.start_time.elapsed() >= STUCK_CALL_TIME;
+        for PendingCall { description, .. } in PENDING_CALLS.lock().extract_if(.., is_stuck) {
+            let seconds = STUCK_CALL_TIME.as_secs();
+            warn(&format!("{description} has not returned for {seconds} s"));
+        }
     }
 }
 
@@ -179,7 +176,6 @@ pub fn call_solution<T>(description: impl Into<String>, f: impl FnOnce() -> T) -
         thread,
         description: description.into(),
         start_time: Instant::now(),
-        has_warning: false,
     });
     let result = f();
     PENDING_CALLS.lock().retain(|call| call.thread != thread);
@@ -188,6 +184,7 @@ pub fn call_solution<T>(description: impl Into<String>, f: impl FnOnce() -> T) -
 
 /// Runs `f`, which kills and drops a server, on another thread, and waits only briefly. In Rust,
 /// it is natural for `kill` or `Drop` to join threads, which may be waiting seconds for an RPC.
+/// So unlike in Go, a `kill` that never returns does not fail a test.
 pub fn kill_in_background(f: impl FnOnce() + Send + 'static) {
     let task = spawn(KILL_TASK_NAME, f);
     let _ = task.result().recv_timeout(KILL_WAIT_TIME);
@@ -206,6 +203,7 @@ pub fn spawn<T: Send + 'static>(
     Task(receiver)
 }
 
+// The shared tests use this name for a client's thread.
 pub use spawn as spawn_client;
 
 impl<T> Task<T> {
