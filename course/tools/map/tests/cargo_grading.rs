@@ -22,6 +22,8 @@ fn the_script_has_the_rubrics_points_tests_and_problems() {
     }
     let mut expected = Vec::new();
     for test in [LabPart::Lab2.tests(), LabPart::Lab3.tests()].concat() {
+        // The script recognizes a bonus test by its points.
+        assert_eq!(test.is_extra_credit, test.points == 2.5, "{test:?}");
         let seconds = (1.5 * test.seconds).ceil();
         expected.push(format!(
             "{} {seconds} {} {}",
