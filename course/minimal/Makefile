@@ -39,7 +39,8 @@ test:
 PART = $(shell echo '$(or $(LAB),3)' | tr A-Z a-z)
 IS_LAB_2 = $(filter 2 2a 2b 2c,$(PART))
 ARCHIVE = lab$(or $(IS_LAB_2),3)-handin.tar
-SUBMITTED = raft/src/raft.rs $(if $(IS_LAB_2),,$(addprefix kvraft/src/,server.rs client.rs common.rs))
+SERVICE_FILES = server.rs client.rs common.rs
+SUBMITTED = raft/src/raft.rs $(if $(IS_LAB_2),,$(addprefix kvraft/src/,$(SERVICE_FILES)))
 PROVIDED = $(addprefix raft/src/,lib.rs part_2d.rs persister.rs util.rs) kvraft/src/lib.rs
 
 # `cargo build` lists the source files that it has compiled in a file whose name ends with `.d`.
@@ -48,14 +49,14 @@ handin:
 	$(if $(filter 2 2a 2b 2c 3 3a 3b,$(PART)),,$(error \
 	  LAB=$(LAB): this handout has tests only for 2, 2A, 2B, 2C, 3, 3A and 3B))
 	$(BUILD_TESTS)
-	@CARGO_BUILD_DEP_INFO_BASEDIR=. cargo build --quiet --package $(PACKAGE) --target-dir "$(BUILD_DIR)"
-	@if tr ' ' '\n' <"$(BUILD_DIR)/debug/lib$(PACKAGE).d" | grep -E '^(kv)?raft/' | \
-	  grep -vxF $(addprefix -e ,$(SUBMITTED) $(PROVIDED)) >&2; then \
-	  echo "make handin: your code needs the files above, but a submission has only" \
-	    "$(notdir $(SUBMITTED))." >&2; \
-	  echo 'Replace each line "mod NAME;" by "mod NAME { ... }", around the text of its file.' >&2; \
-	  exit 1; \
-	fi
+	@CARGO_BUILD_DEP_INFO_BASEDIR=. cargo build -q -p $(PACKAGE) --target-dir "$(BUILD_DIR)"
+	@others=$$(tr ' ' '\n' <"$(BUILD_DIR)/debug/lib$(PACKAGE).d" | grep -E '^(kv)?raft/' | \
+	  grep -vxF $(addprefix -e ,$(SUBMITTED) $(PROVIDED))); \
+	if [ -n "$$others" ]; then { \
+	  echo "make handin: a submission has only $(notdir $(SUBMITTED)), but needs:"; \
+	  printf '  %s\n' $$others; \
+	  echo 'help: replace `mod NAME;` with `mod NAME { ... }`, with the text of its file inside'; \
+	} >&2; exit 1; fi
 	COPYFILE_DISABLE=1 tar -chf $(ARCHIVE) -C raft/src raft.rs \
-	  $(if $(IS_LAB_2),,-C ../../kvraft/src server.rs client.rs common.rs)
+	  $(if $(IS_LAB_2),,-C ../../kvraft/src $(SERVICE_FILES))
 	@echo "Upload $(ARCHIVE)."
