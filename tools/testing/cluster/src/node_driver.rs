@@ -1,5 +1,6 @@
 //! The interface between the cluster and one type of server.
 
+use labgob::Bytes;
 use labrpc::{ClientEnd, Server};
 use std::any::Any;
 use std::sync::Arc;
@@ -19,6 +20,12 @@ pub trait NodeDriver: Send + Sync + 'static {
     /// Returns the size of the contents of `disk`. The default implementation returns zero.
     fn persisted_size(_disk: &Self::Disk) -> PersistedSize {
         PersistedSize::default()
+    }
+
+    /// Returns the snapshot on `disk`. The default implementation returns no bytes, so that only a
+    /// change of its size reveals a new snapshot.
+    fn snapshot(_disk: &Self::Disk) -> Bytes {
+        Bytes::default()
     }
 
     /// Returns Raft's state on `disk`, or `None` if the servers take no snapshots. The failure
@@ -111,6 +118,7 @@ pub(crate) trait AnyNodeDriver: Send + Sync {
     fn new_disk(&self) -> ErasedHandle;
     fn copy_disk(&self, disk: &ErasedHandle) -> ErasedHandle;
     fn persisted_size(&self, disk: &ErasedHandle) -> PersistedSize;
+    fn snapshot(&self, disk: &ErasedHandle) -> Bytes;
     fn raft_state(&self, disk: &ErasedHandle) -> Option<Vec<u8>>;
     fn on_save(&self, disk: &ErasedHandle, before: SaveHook, after: SaveHook);
     fn start(
@@ -137,6 +145,10 @@ impl<D: NodeDriver> AnyNodeDriver for D {
 
     fn persisted_size(&self, disk: &ErasedHandle) -> PersistedSize {
         D::persisted_size(downcast_ref(disk))
+    }
+
+    fn snapshot(&self, disk: &ErasedHandle) -> Bytes {
+        D::snapshot(downcast_ref(disk))
     }
 
     fn raft_state(&self, disk: &ErasedHandle) -> Option<Vec<u8>> {

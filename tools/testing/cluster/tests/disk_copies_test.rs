@@ -44,7 +44,7 @@ fn new_snapshots_are_counted() {
     assert_eq!([0, 1].map(|server| cluster.snapshot_count(server)), [0, 2]);
 }
 
-/// A [`CountingDisk`] has a larger snapshot after every so many saves.
+/// A [`CountingDisk`] has another snapshot of the same size after every so many saves.
 const SAVES_PER_SNAPSHOT: usize = 3;
 
 /// A disk whose only content is the number of saves.
@@ -92,8 +92,12 @@ impl NodeDriver for CountingDriver {
     fn persisted_size(disk: &CountingDisk) -> PersistedSize {
         PersistedSize {
             state: disk.save_count(),
-            snapshot: disk.save_count() / SAVES_PER_SNAPSHOT,
+            snapshot: 1,
         }
+    }
+
+    fn snapshot(disk: &CountingDisk) -> labgob::Bytes {
+        vec![(disk.save_count() / SAVES_PER_SNAPSHOT) as u8].into()
     }
 
     fn on_save(
