@@ -27,6 +27,10 @@ impl NodeDriver for KvServers {
         }
     }
 
+    fn snapshot(disk: &Persister) -> cluster::Bytes {
+        disk.read_snapshot()
+    }
+
     fn raft_state(disk: &Persister) -> Option<Vec<u8>> {
         Some(disk.read_raft_state())
     }

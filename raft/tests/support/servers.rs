@@ -79,6 +79,10 @@ impl NodeDriver for Rafts {
         }
     }
 
+    fn snapshot(disk: &Persister) -> cluster::Bytes {
+        disk.read_snapshot()
+    }
+
     fn on_save(
         disk: &Persister,
         before: impl Fn() + Send + Sync + 'static,
