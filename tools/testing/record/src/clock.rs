@@ -1,11 +1,17 @@
 //! The clock that all timestamps in the recording come from.
 
 use crate::segments;
+use std::cell::Cell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 static TEST_START: OnceLock<Instant> = OnceLock::new();
+
+thread_local! {
+    /// When this thread called [`freeze`](crate::freeze), if it has.
+    pub(crate) static STOPPED_AT: Cell<Option<Duration>> = const { Cell::new(None) };
+}
 
 /// Makes the current instant the start of the test. Only the first call has an effect.
 pub fn start_clock() {
@@ -17,7 +23,7 @@ pub fn start_clock() {
 /// In a simulation this is virtual time. Unlike `Instant::now`, the call does not count as a clock
 /// read, so it cannot change the simulated run.
 pub fn elapsed() -> Duration {
-    if let Some(time) = sim::elapsed() {
+    if let Some(time) = sim::elapsed().or_else(|| STOPPED_AT.get()) {
         return time;
     }
     TEST_START.get().map_or(Duration::ZERO, Instant::elapsed)

@@ -18,6 +18,7 @@ const HISTORY_CAPACITY: usize = 60_000;
 pub const TEST_CLIENT_NAME: &str = "test";
 
 /// The pending client operations, and the latest ones that ended.
+#[derive(Clone)]
 pub struct Operations {
     next_id: u64,
     /// The pending operations, oldest first. Each client has at most a few.
@@ -27,6 +28,7 @@ pub struct Operations {
     ended: Ring<HistoryEntry>,
 }
 
+#[derive(Clone)]
 struct PendingOperation {
     id: u64,
     call: Invocation,

@@ -1,6 +1,6 @@
 //! The recording of the one test that this process runs. Each part has its own lock.
 
-use crate::clock::unique_timestamp;
+use crate::clock::{STOPPED_AT, elapsed, unique_timestamp};
 use crate::cluster_events::ClusterEvents;
 use crate::operations::Operations;
 use crate::rpcs::RecordedRpcs;
@@ -19,6 +19,14 @@ thread_local! {
 
     /// Whether this thread is inside [`with_copy_of_rpcs`].
     static USES_COPY_OF_RPCS: Cell<bool> = const { Cell::new(false) };
+
+    /// What this thread sees of the test, if it has called [`freeze`].
+    static FROZEN: Cell<Option<&'static FrozenState>> = const { Cell::new(None) };
+}
+
+struct FrozenState {
+    operations: Mutex<Operations>,
+    events: Mutex<ClusterEvents>,
 }
 
 static TITLE: Mutex<String> = Mutex::new(String::new());
@@ -48,12 +56,14 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Calls `f` with the recorded client operations. The simulation is off during the call.
 pub fn with_operations<T>(f: impl FnOnce(&mut Operations) -> T) -> T {
-    sim::unsimulated(|| f(&mut lock(&OPERATIONS)))
+    let operations = FROZEN.get().map_or(&OPERATIONS, |state| &state.operations);
+    sim::unsimulated(|| f(&mut lock(operations)))
 }
 
 /// Calls `f` with the recorded server and network events. The simulation is off during the call.
 pub fn with_cluster_events<T>(f: impl FnOnce(&mut ClusterEvents) -> T) -> T {
-    sim::unsimulated(|| f(&mut lock(&CLUSTER_EVENTS)))
+    let events = FROZEN.get().map_or(&CLUSTER_EVENTS, |state| &state.events);
+    sim::unsimulated(|| f(&mut lock(events)))
 }
 
 /// Calls `f` with the recorded RPCs and a timestamp that is later than all previous ones. The
@@ -80,6 +90,20 @@ pub fn with_copy_of_rpcs<T>(f: impl FnOnce() -> T) -> T {
     USES_COPY_OF_RPCS.set(false);
     *lock(&COPY_OF_RPCS) = RecordedRpcs::new();
     result
+}
+
+/// Stops the clock and the recording, as the calling thread sees them. In real time, the servers
+/// keep running while a failure is explained.
+#[doc(hidden)]
+pub fn freeze() {
+    lock(&RPCS).freeze();
+    let events = lock(&CLUSTER_EVENTS);
+    let operations = Mutex::new(lock(&OPERATIONS).clone());
+    STOPPED_AT.set(Some(elapsed()));
+    FROZEN.set(Some(Box::leak(Box::new(FrozenState {
+        operations,
+        events: Mutex::new(events.clone()),
+    }))));
 }
 
 /// Starts recording the events that a failure report needs. Until this is called, only the last few
