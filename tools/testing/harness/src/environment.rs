@@ -355,7 +355,11 @@ pub(crate) struct SimulationSettings {
 /// # Errors
 /// Fails if a value is invalid or cannot be used here. The message explains the fix.
 pub(crate) fn read_settings() -> Result<(Environment, SimulationSettings)> {
-    parse_settings(&read_lab_variables())
+    let (environment, simulation) = parse_settings(&read_lab_variables())?;
+    if environment.options.is_graded {
+        report::use_graded_width();
+    }
+    Ok((environment, simulation))
 }
 
 /// Like [`read_settings`], but with the defaults of `make next`. Tests are simulated if the system

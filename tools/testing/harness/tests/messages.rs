@@ -251,8 +251,10 @@ fn report_and_grader_get_the_advice_that_the_terminal_leaves_out() {
     // A graded run is not replayed, so it cannot list the code that ran.
     let (summary, list) = in_full.split_once("  code that ran").unwrap();
     let (_, events) = list.split_once(")\n").unwrap();
+    // Its lines are narrower, too.
+    let graded = diagnosis_in(&failure.to_string()).replace("\n       ", "");
     assert_eq!(
-        diagnosis_in(&failure.to_string()),
-        format!("{summary}{events}")
+        graded,
+        (summary.to_string() + events).replace("\n       ", "")
     );
 }

@@ -1,9 +1,22 @@
 //! Formats the times and wraps the lines of a failure message.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// The maximum length of a line of a diagnosis or of the event history, in characters.
-pub(crate) const MAX_LINE_WIDTH: usize = 100;
+/// The width of a graded test's failure. Autolab shows 88 columns, and a grader's indent takes six.
+pub const GRADED_WIDTH_COLUMNS: usize = 82;
+
+static WIDTH_COLUMNS: AtomicUsize = AtomicUsize::new(100);
+
+/// Returns the width to which failures and warnings are wrapped, even outside a terminal.
+pub fn message_width() -> usize {
+    WIDTH_COLUMNS.load(Ordering::Relaxed)
+}
+
+/// Makes this process lay out its failures and warnings for a grader's feedback.
+pub fn use_graded_width() {
+    WIDTH_COLUMNS.store(GRADED_WIDTH_COLUMNS, Ordering::Relaxed);
+}
 
 /// Formats a time in seconds with four decimals and no unit. It is first truncated to microseconds,
 /// so that the terminal shows the same digits as the failure report.
@@ -24,7 +37,7 @@ pub(crate) fn wrap_line(prefix: &str, text: &str) -> String {
     let mut column = indent;
     for (position, word) in split_at_line_breaks(text).iter().enumerate() {
         let length = word.chars().count();
-        if position > 0 && column + 1 + length > MAX_LINE_WIDTH {
+        if position > 0 && column + 1 + length > message_width() {
             wrapped.push('\n');
             wrapped.push_str(&" ".repeat(indent));
             column = indent;

@@ -5,7 +5,7 @@
 use super::trace_table::select_main_attempt;
 use super::wording::describe_value;
 use crate::analysis::diagnosis::Diagnosis;
-use crate::analysis::text::{MAX_LINE_WIDTH, format_seconds, wrap_line};
+use crate::analysis::text::{format_seconds, message_width, wrap_line};
 use crate::explain::client_requests::return_time;
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::Trace;
@@ -152,7 +152,7 @@ impl fmt::Display for CommandTable {
             let prefix = format!("  {:>width$}  ", format_seconds(at));
             // A place stays in one piece, on a line of its own if need be.
             let start = line.rfind(" [").filter(|_| line.ends_with(']'));
-            let start = start.filter(|_| prefix.len() + line.len() > MAX_LINE_WIDTH);
+            let start = start.filter(|_| prefix.len() + line.len() > message_width());
             let (command, place) = line.split_at(start.unwrap_or(line.len()));
             write!(f, "\n{}", wrap_line(&prefix, command))?;
             if !place.is_empty() {
