@@ -3,25 +3,38 @@
 use anyhow::{Result, bail};
 use std::io::{Write, stderr, stdout};
 use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The first error while writing to stdout.
 static STDOUT_ERROR: OnceLock<String> = OnceLock::new();
 
-/// Whether the last text that was printed to stdout lacked a final newline.
-static IS_LINE_UNFINISHED: AtomicBool = AtomicBool::new(false);
+/// The number of columns that Autolab's page shows.
+const FEEDBACK_WIDTH_COLUMNS: usize = 88;
 
-/// Prints `line` and a newline, then flushes stdout.
-pub fn print_line(line: &str) {
-    print_text(&format!("{line}\n"));
+/// The length of the unfinished line on stdout.
+static COLUMN: AtomicUsize = AtomicUsize::new(0);
+
+/// Wraps the grader's own text, so that it fits Autolab's page.
+pub fn wrap(text: &str) -> String {
+    harness::wrap_message_to(text, FEEDBACK_WIDTH_COLUMNS)
 }
 
-/// Prints `text` without adding a newline, then flushes stdout.
+/// Wraps and prints `line` and a newline. It continues an unfinished line only if it fits there.
+pub fn print_line(line: &str) {
+    let column = COLUMN.load(Ordering::Relaxed);
+    let fits = column == 0 || column + line.chars().count() <= FEEDBACK_WIDTH_COLUMNS;
+    let start = if fits { "" } else { "\n  " };
+    print_text(&wrap(&format!("{start}{line}\n")));
+}
+
+/// Prints `text` as it is, then flushes stdout.
 pub fn print_text(text: &str) {
     let mut stdout = stdout().lock();
-    if let Some(last) = text.chars().last() {
-        IS_LINE_UNFINISHED.store(last != '\n', Ordering::Relaxed);
+    if text.contains('\n') {
+        COLUMN.store(0, Ordering::Relaxed);
     }
+    let last_line = text.rsplit('\n').next().unwrap_or_default();
+    COLUMN.fetch_add(last_line.chars().count(), Ordering::Relaxed);
     let result = stdout.write_all(text.as_bytes());
     if let Err(error) = result.and_then(|()| stdout.flush()) {
         STDOUT_ERROR.get_or_init(|| error.to_string());
@@ -30,7 +43,7 @@ pub fn print_text(text: &str) {
 
 /// Prints `line` to stderr, on a line of its own even if stdout goes to the same place.
 pub fn print_error(line: &str) {
-    if IS_LINE_UNFINISHED.load(Ordering::Relaxed) {
+    if COLUMN.load(Ordering::Relaxed) > 0 {
         print_text("\n");
     }
     // If this fails, there is no other way to report the error.

@@ -274,7 +274,7 @@ impl GradingJob {
             .list_copies(&[path.to_path_buf()], lab)
             .context("cannot read the submission")?;
         if let Some(note) = describe_other_copies(&rule.select_other_copies(&copies, graded), lab) {
-            print_line(&harness::wrap_message(&format!("note: {note}")));
+            print_line(&format!("note: {note}"));
             self.other_copies_note.get_or_init(|| note);
         }
         Ok(())
@@ -292,7 +292,7 @@ impl GradingJob {
 
     /// Prints why the submission cannot be tested, and records that as its result.
     fn reject_submission(&self, reason: Reason) {
-        print_line(&quote_output(&reason.output));
+        print_text(&(quote_output(&reason.output) + "\n"));
         let mut scoreboard = self.scoreboard.lock();
         scoreboard.result.build = Some(reason);
         if self.options.hunt_duration().is_some() {
@@ -436,13 +436,15 @@ impl GradingJob {
         {
             self.exit_without_score(&anyhow!("cannot write {}: {error}", path.display()));
         }
-        print_line(&format!("\n{}", table::format_score_table(&result)));
+        let scores = table::format_score_table(&result);
+        let full_marks = table::describe_full_marks(&result, &self.options);
+        print_text(&format!("\n{scores}{}\n", full_marks.unwrap_or_default()));
         // The JSON is for Autolab and for scripts, which never read from a terminal.
         if !stdout().is_terminal() {
             print_line(
                 "The two lines below repeat these results as JSON, for Autolab and scripts.",
             );
-            print_line(&result.to_autolab_json(other_copies_note));
+            print_text(&(result.to_autolab_json(other_copies_note) + "\n"));
         }
         if let Err(error) = ensure_output_was_written() {
             self.exit_without_score(&error);
@@ -459,7 +461,7 @@ impl GradingJob {
         let mut message = format!("the grader failed, not the submission: {error:#}");
         if let Some(ungradable) = error.downcast_ref::<UngradableTest>() {
             let explanation = ungradable.to_string();
-            print_line(&harness::wrap_message(&explanation));
+            print_line(&explanation);
             self.gradescope.explain_missing_score(&explanation);
             message = format!("{error}, either in simulation or in real time");
         }

@@ -1,6 +1,6 @@
 //! Runs a binary that was built from the submission, one test at a time, in the sandbox.
 
-use crate::console::print_text;
+use crate::console::print_line;
 use crate::hunt_stage::TrialChecks;
 use crate::machine_failure::{self, LowSystemLimits, is_crash};
 use crate::options::{Clock, Options};
@@ -107,7 +107,7 @@ impl TestRunner<'_> {
         let Some(status) = finished.crash_status() else {
             return Ok(finished);
         };
-        print_text(&format!("crashed ({status}), so it runs once more ... "));
+        print_line(&format!("crashed ({status}), so it runs once more"));
         let finished = run_once()?;
         if let Some(status) = finished.crash_status() {
             bail!(

@@ -18,17 +18,15 @@ const OMISSION_MARKER: &str = "\n[output omitted]\n";
 /// The length to which [`summarize_line`] truncates a line.
 const MAX_HEADLINE_CHARS: usize = 400;
 
-/// Masks the control characters in `text`, truncates it, and puts an indented `|` in front of each
-/// line.
+/// Masks the control characters in `text`, truncates and wraps it, and puts an indented `|` in
+/// front of each line.
 pub fn quote_output(text: &str) -> String {
     quote_lines(&truncate_output(text))
 }
 
-/// Formats the output of a failed test for display. Like [`quote_output`], it truncates the text
-/// and puts `|` in front of each line. It also wraps long lines, as the tests do when a student
-/// runs them.
+/// Like [`quote_output`], for the output of a failed test, of which the start matters most.
 pub fn quote_failure(text: &str) -> String {
-    quote_lines(&harness::wrap_message(&truncate_failure("", text)))
+    quote_lines(&truncate_failure("", text))
 }
 
 /// Joins a test's output and its failure message, and shortens the result to at most
@@ -48,7 +46,7 @@ pub fn truncate_failure(earlier_output: &str, message: &str) -> String {
 
 fn quote_lines(text: &str) -> String {
     let mut quoted = String::new();
-    for line in text.lines() {
+    for line in harness::wrap_message_to(text, harness::GRADED_WIDTH_COLUMNS).lines() {
         quoted += &format!("    | {line}\n");
     }
     quoted
@@ -177,9 +175,10 @@ mod tests {
 
     #[test]
     fn quoted_output_cannot_imitate_the_scores_line() {
-        let quoted = quote_output("{\"scores\": {}}\r\n\n{\"scores\": {}}");
+        let scores = "{\"scores\": {}}";
+        let quoted = quote_output(&format!("{scores}\r\n\n{}", scores.repeat(20)));
         for line in quoted.lines() {
-            assert!(line.starts_with("    | "), "{quoted}");
+            assert!(line.starts_with("    | ") && line.len() <= 88, "{quoted}");
         }
         assert!(!quoted.contains('\r'));
     }

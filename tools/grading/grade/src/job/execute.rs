@@ -1,7 +1,7 @@
 //! Executes the planned test runs in order, and prints the result of each.
 
 use super::{GradingJob, MIN_TIME_TO_START_SIMULATION};
-use crate::console::{ensure_output_was_written, print_line, print_text};
+use crate::console::{ensure_output_was_written, print_line, print_text, wrap};
 use crate::cpu_contention::ContentionMonitor;
 use crate::hidden_tests::{HiddenFeedback, is_hidden_test};
 use crate::options::{Clock, Options};
@@ -207,7 +207,7 @@ impl GradingJob {
             RunPurpose::ReplacingInconclusive(_) => format!("{name}, in real time instead"),
             _ => name.to_string(),
         };
-        print_text(&format!("{label} ... "));
+        print_text(&(wrap(&format!("{label} ...")) + " "));
         ensure_output_was_written()?;
         if run.is_real_time() {
             run_in_real_time(runner, test, budget)

@@ -1,12 +1,13 @@
 //! Tells a student how to reproduce a simulated failure locally.
 
 use crate::build::GRADED_TEST_TARGET;
+use crate::console::wrap;
 use crate::options::Options;
 use hunt::{Finding, Trial};
 use lab::LabPart;
 
 const SEED_PORTABILITY_NOTE: &str =
-    "A seed repeats a run only in the same binary, and yours may differ from the grader's.";
+    "A seed repeats a run only in the same binary, and yours may be different.";
 
 /// Returns indented instructions for rerunning the test `function` with the `seed` that failed.
 pub fn failed_seed_instructions(options: &Options, function: &str, seed: u64) -> String {
@@ -57,5 +58,5 @@ fn indent_lines(text: &str) -> String {
     for line in text.lines() {
         indented += &format!("    {line}\n");
     }
-    indented
+    wrap(&indented)
 }

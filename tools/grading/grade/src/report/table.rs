@@ -1,6 +1,8 @@
 //! Formats the score table that ends the grader's human-readable output.
 
-use crate::results::{GradingResult, HuntResult, TestScore, points_to_json};
+use crate::console::wrap;
+use crate::options::Options;
+use crate::results::{GradingResult, HuntResult, TestScore, points_to_json, round_points};
 
 /// One line of the score table.
 #[derive(Default)]
@@ -45,12 +47,7 @@ impl TableRow {
         }
         // If the build failed, tests have no reason. That failure is printed once, above the table.
         if let Some(reason) = &test.reason {
-            // Scripts read a failure's `Why:` as one line.
-            row.details = if test.has_passed {
-                harness::wrap_message(&reason.text)
-            } else {
-                reason.text.clone()
-            };
+            row.details = reason.text.clone();
         }
         row
     }
@@ -103,7 +100,7 @@ pub fn format_score_table_without_total(result: &GradingResult) -> String {
             gate.name
         );
     }
-    text
+    wrap(&text)
 }
 
 /// Returns a table with a row for each test and for the hunt, followed by the total score.
@@ -125,6 +122,26 @@ pub fn format_score_table(result: &GradingResult) -> String {
         );
     }
     text
+}
+
+/// Returns a line that says which points of the total are extra credit, if any can be.
+pub fn describe_full_marks(result: &GradingResult, options: &Options) -> Option<String> {
+    let full_marks = options.max_regular_points().ok()?;
+    let extra_credit = round_points(result.max_points() - full_marks);
+    let mut tests = options.selected_tests().ok()?;
+    tests.retain(|(test, _)| options.counts_toward_full_marks(test));
+    let is_regular = |score: &&TestScore| tests.iter().any(|(test, _)| test.problem == score.name);
+    let regular = result.tests.iter().filter(is_regular);
+    let earned: f64 = regular.filter_map(|test| test.score).sum();
+    (extra_credit > 0.0).then(|| {
+        format!(
+            "Full marks are {} points. You earned {} of them, plus {} of {} for extra credit.\n",
+            points_to_json(full_marks),
+            points_to_json(earned),
+            points_to_json(result.total_points() - earned),
+            points_to_json(extra_credit)
+        )
+    })
 }
 
 fn is_failed_gate(test: &TestScore) -> bool {
