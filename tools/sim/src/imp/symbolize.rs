@@ -7,27 +7,26 @@ use std::ffi::c_void;
 /// Resolves code addresses to frames. An address in inlined code yields several frames, and an
 /// address without debug information yields none.
 pub fn symbolize(addresses: impl Iterator<Item = usize>) -> Vec<Frame> {
+    let frames = addresses.flat_map(resolve);
+    frames.filter(|frame| frame.line > 0).collect()
+}
+
+/// Returns the frames at `address`, including those whose file or line is unknown.
+fn resolve(address: usize) -> Vec<Frame> {
     let mut frames = Vec::new();
-    for address in addresses {
-        backtrace::resolve(address as *mut c_void, |symbol| {
-            let function = symbol
-                .name()
-                .map_or(String::new(), |name| format!("{name:#}"));
-            if let Some(file) = symbol.filename()
-                && let Some(line) = symbol.lineno()
-            {
-                frames.push(Frame {
-                    file: file.to_path_buf(),
-                    line,
-                    function,
-                });
-            }
+    backtrace::resolve(address as *mut c_void, |symbol| {
+        let function = symbol.name().map(|name| format!("{name:#}"));
+        frames.push(Frame {
+            file: symbol.filename().map(Into::into).unwrap_or_default(),
+            line: symbol.lineno().unwrap_or(0),
+            function: function.unwrap_or_default(),
         });
-    }
+    });
     frames
 }
 
-/// Resolves each address only once, for the backtraces of many similar threads.
+/// Resolves each address only once, for the backtraces of many similar threads. It keeps the frames
+/// without a line, because their names show what a thread waits for.
 #[derive(Default)]
 pub(crate) struct SymbolCache {
     frames: BTreeMap<usize, Vec<Frame>>,
@@ -37,8 +36,8 @@ impl SymbolCache {
     pub(crate) fn symbolize(&mut self, addresses: impl Iterator<Item = usize>) -> Vec<Frame> {
         let mut frames = Vec::new();
         for address in addresses {
-            let resolve = || symbolize(std::iter::once(address));
-            frames.extend_from_slice(self.frames.entry(address).or_insert_with(resolve));
+            let cached = self.frames.entry(address);
+            frames.extend_from_slice(cached.or_insert_with(|| resolve(address)));
         }
         frames
     }

@@ -24,6 +24,8 @@ impl SourceLine {
     /// Converts a stack frame to its file, line and function. Returns `None` if the frame is in a
     /// library or in the test infrastructure.
     pub(super) fn from_frame(frame: &sim::Frame) -> Option<SourceLine> {
+        // A frame without debug information has no file.
+        frame.file.file_name()?;
         let file = source_files::relative_to_workspace(&frame.file)?;
         if source_files::is_infrastructure_file(file) {
             return None;

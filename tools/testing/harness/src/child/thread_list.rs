@@ -45,13 +45,8 @@ pub(super) fn list_inspectable_threads() -> Vec<ThreadInfo> {
 
 /// Lists the live simulated threads, oldest first, or returns `None` outside a simulation.
 pub(super) fn list_simulated_threads() -> Option<Vec<ThreadInfo>> {
-    let threads = sim::live_threads()?;
-    Some(
-        threads
-            .into_iter()
-            .map(|(id, name)| ThreadInfo { id, name })
-            .collect(),
-    )
+    let threads = sim::live_threads()?.into_iter();
+    Some(threads.map(|(id, name)| ThreadInfo { id, name }).collect())
 }
 
 fn list_kernel_threads() -> Vec<ThreadInfo> {

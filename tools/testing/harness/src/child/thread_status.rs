@@ -17,7 +17,10 @@ const DIRS_TREATED_AS_LIBRARIES: [&str; 2] = ["labrpc/src", "vendor"];
 /// Why and where a thread is waiting. Displays as "sleeps at FILE:LINE, called from FILE:LINE".
 pub(super) struct ThreadStatus {
     pub(super) wait_reason: WaitReason,
-    /// The innermost frame that is in the lab's code but not in labrpc.
+    /// The words that lead to `current_line`. They are "at", unless the thread is at an unknown
+    /// line of a function that `current_line` calls.
+    pub(super) preposition: String,
+    /// The innermost frame that is in the lab's code but not in labrpc, and whose line is known.
     pub(super) current_line: SourceLine,
     /// The other frames in the lab's code, innermost first.
     pub(super) callers: Vec<SourceLine>,
@@ -59,7 +62,13 @@ impl ThreadStatus {
         };
         let innermost = frames.iter().position(|frame| lab_line(frame).is_some())?;
         let (library_frames, lab_frames) = frames.split_at(innermost);
-        let mut lines = lab_frames.iter().filter_map(lab_line);
+        let preposition = match lab_line(&lab_frames[0])? {
+            inner if inner.line > 0 => "at".to_string(),
+            inner if inner.function.is_empty() => "in a closure, called from".to_string(),
+            inner => format!("in {}, called from", inner.function),
+        };
+        let lines = lab_frames.iter().filter_map(lab_line);
+        let mut lines = lines.filter(|known| known.line > 0);
         let current_line = lines.next()?;
         let mut callers: Vec<SourceLine> = lines.collect();
 
@@ -76,6 +85,7 @@ impl ThreadStatus {
         callers.dedup();
         Some(ThreadStatus {
             wait_reason: WaitReason::from_frames(library_frames),
+            preposition,
             current_line,
             callers,
         })
@@ -125,7 +135,8 @@ fn is_frame_of_merged_closure(outermost: &SourceLine, site: SpawnSite<'_>) -> bo
 
 impl fmt::Display for ThreadStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} at {}", self.wait_reason, self.describe_place())
+        let place = self.describe_place();
+        write!(f, "{} {} {place}", self.wait_reason, self.preposition)
     }
 }
 
@@ -199,15 +210,23 @@ mod tests {
     }
 
     #[test]
-    fn status_limits_the_number_of_callers() {
-        let frames: Vec<_> = (0..9)
-            .map(|line| frame("/lab/raft/src/raft.rs", line, "f"))
-            .collect();
-        let status = format_status(&frames, None);
+    fn wait_without_a_line_is_not_placed_at_its_caller() {
+        let frames = [
+            frame("", 0, "parking_lot::condvar::Condvar::wait_until_internal"),
+            frame("/lab/raft/src/raft.rs", 0, "replicate"),
+            frame("/lab/raft/src/raft.rs", 175, "{closure#0}"),
+        ];
         assert_eq!(
-            status.matches(", called from ").count(),
-            MAX_DISPLAYED_CALLERS
+            format_status(&frames, None),
+            "waits on a condition variable in replicate, called from raft/src/raft.rs:175"
         );
+    }
+
+    #[test]
+    fn status_limits_the_number_of_callers() {
+        let frames = Vec::from_iter((1..9).map(|line| frame("/lab/raft/src/raft.rs", line, "f")));
+        let callers = format_status(&frames, None).matches("called from").count();
+        assert_eq!(callers, MAX_DISPLAYED_CALLERS);
     }
 
     #[test]

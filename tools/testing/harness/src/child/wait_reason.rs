@@ -54,7 +54,7 @@ impl FramePattern {
 
 /// The recognized blocking calls. The first match wins, so higher-level calls come first. For
 /// example, an RPC waits on a condition variable internally, and a channel takes a lock.
-const BLOCKING_CALLS: [FramePattern; 13] = [
+const BLOCKING_CALLS: [FramePattern; 15] = [
     FramePattern::new("labrpc/src/client_end", "", WaitReason::RpcReply),
     FramePattern::new("labrpc/src/network", "cleanup", WaitReason::NetworkCleanup),
     FramePattern::new("crossbeam-channel", "select", WaitReason::Select),
@@ -63,7 +63,9 @@ const BLOCKING_CALLS: [FramePattern; 13] = [
     FramePattern::new("mpmc", "send", WaitReason::ChannelSend),
     FramePattern::new("mpmc", "recv", WaitReason::ChannelReceive),
     FramePattern::new("condvar", "", WaitReason::Condvar),
+    FramePattern::new("", "Condvar::wait", WaitReason::Condvar),
     FramePattern::new("mutex", "", WaitReason::Lock),
+    FramePattern::new("", "RawMutex::lock", WaitReason::Lock),
     FramePattern::new("rwlock", "", WaitReason::Lock),
     FramePattern::new("thread", "join", WaitReason::Join),
     FramePattern::new("", "sleep", WaitReason::Sleep),

@@ -3,10 +3,10 @@
 
 use super::MIN_STUCK_TIME;
 use super::findings::is_in_service;
-use super::snapshot::{NamedThread, began_after_restart, list_blocked_threads};
+use super::snapshot::{NamedThread, began_after_restart, group, list_blocked_threads};
 use super::wait_graph::wait_reason;
-use crate::child::thread_groups::{self, ThreadEntry, ThreadGroup};
-use crate::child::wait_reason::WaitReason;
+use crate::child::thread_groups::ThreadGroup;
+use crate::child::wait_reason::WaitReason::{ChannelReceive, Condvar, Parked, RpcReply, Select};
 use std::cmp::Reverse;
 use std::time::Duration;
 
@@ -27,16 +27,17 @@ pub(super) fn describe_blocked_threads(wait: Duration) -> Vec<String> {
     threads.retain(|_, thread| thread.state.waited >= min_wait && is_in_running_server(thread));
     let (maybe_idle, others) = threads.values().partition(|thread| may_lack_work(thread));
 
-    let mut groups = group(others);
+    let mut groups = group(others, false);
     // The service waits whenever Raft is stuck.
     groups.retain(|group| !(is_passive(group) && is_in_service(group)));
-    let not_idle = group(maybe_idle).into_iter();
+    let not_idle = group(maybe_idle, false).into_iter();
     groups.extend(not_idle.filter(|group| !is_passive(group)));
-    // A call to a disconnected server takes seconds, and the events show it.
+    // A call to a disconnected server takes seconds, and the events show it. A correct thread may
+    // wait on a condition variable for any length of time.
     groups.retain(|group| {
         let status = group.status.as_ref();
         status.is_some_and(|status| !status.solution_lines().is_empty())
-            && wait_reason(group) != Some(WaitReason::RpcReply)
+            && !matches!(wait_reason(group), Some(RpcReply | Condvar))
     });
     groups.sort_by_key(|group| (is_passive(group), Reverse(group.thread_count)));
 
@@ -55,23 +56,9 @@ pub(super) fn describe_blocked_threads(wait: Duration) -> Vec<String> {
     lines
 }
 
-fn group(threads: Vec<&NamedThread>) -> Vec<ThreadGroup> {
-    let entries = threads.into_iter().map(|thread| ThreadEntry {
-        id: Some(thread.state.id),
-        task: thread.task.clone(),
-        is_std_thread: false,
-        spawn_site: None,
-    });
-    thread_groups::group_threads(entries.collect(), |_| false)
-}
-
 /// Whether the threads wait in a way in which an idle thread does.
 fn is_passive(group: &ThreadGroup) -> bool {
-    use WaitReason::{ChannelReceive, Condvar, Parked, Select};
-    matches!(
-        wait_reason(group),
-        Some(ChannelReceive | Condvar | Parked | Select)
-    )
+    matches!(wait_reason(group), Some(ChannelReceive | Parked | Select))
 }
 
 /// Returns when `server` started, unless it is down.

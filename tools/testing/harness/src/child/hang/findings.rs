@@ -1,6 +1,6 @@
 //! Turns the wait-for graph into a diagnosis.
 
-use super::wait_graph::{Basis, LockId, Node, WaitGraph, wait_reason};
+use super::wait_graph::{LockId, Node, WaitGraph, wait_reason};
 use crate::child::deadlock;
 use crate::child::thread_groups::{ThreadGroup, sum_by_name};
 use crate::child::thread_status::ThreadStatus;
@@ -54,7 +54,7 @@ fn diagnose_lock_cycle(graph: &WaitGraph<'_>) -> Option<Cause> {
     let mut is_certain = true;
     for node in &roots {
         let group = &graph.groups[*node];
-        is_certain &= graph.lock_edge(*node)?.basis == Basis::Simulator;
+        is_certain &= graph.lock_edge(*node)?.is_certain;
         notes.push(format!("\"{}\" {}", group.name, group.status.as_ref()?));
     }
     let diagnosis = deadlock::diagnose_cycle(notes, is_certain);
@@ -93,7 +93,7 @@ fn describe_link(graph: &WaitGraph<'_>, waiter: Node) -> Option<String> {
         group.name,
         group.status.as_ref()?,
         graph.groups[edge.target].name,
-        holding_verb(edge.basis == Basis::Simulator)
+        holding_verb(edge.is_certain)
     ))
 }
 
@@ -197,7 +197,7 @@ fn find_held_locks<'a>(graph: &'a WaitGraph<'a>) -> Vec<HeldLock<'a>> {
                 .find_map(|node| graph.groups[*node].single_server())?,
             status,
             waiters: waiters.iter().map(|node| &graph.groups[*node]).collect(),
-            is_certain: first_edge.basis == Basis::Simulator,
+            is_certain: first_edge.is_certain,
         })
     };
     graph.nodes().filter_map(held_by).collect()

@@ -1,6 +1,8 @@
 //! Takes the backtraces of the running servers' threads, the clerks and the test.
 
 use super::snapshot;
+use super::wait_graph::wait_reason;
+use crate::child::backtraces::SourceLine;
 use crate::child::thread_groups::{self, ThreadEntry, ThreadGroup, parse_task_name};
 use crate::child::thread_leaks::HARNESS_THREAD_PREFIX;
 use crate::child::thread_list::{self, POOL_THREAD_PREFIX, ThreadInfo};
@@ -12,7 +14,7 @@ use std::collections::{BTreeSet, HashSet};
 
 pub(super) const TEST_THREAD_NAME: &str = "the test";
 
-/// The threads at one moment, without the harness's own and the idle ones in labrpc's pool.
+/// The threads at one moment, without the harness's own and the unused ones in labrpc's pool.
 pub(in crate::child) struct LiveThreads {
     /// No group has threads of two servers.
     pub(super) groups: Vec<ThreadGroup>,
@@ -44,14 +46,19 @@ impl LiveThreads {
         }
     }
 
-    /// Returns the servers on which a handler of the key/value service waits for a lock.
+    /// Returns the servers on which a handler of the key/value service waits for a lock, or a call
+    /// of `start` has not returned.
     pub(in crate::child) fn servers_with_locked_out_handlers(&self) -> Vec<usize> {
-        let is_locked_out = |status: &ThreadStatus| {
-            status.wait_reason == WaitReason::Lock
-                && status.lines().any(|line| line.file.starts_with("kvraft/"))
+        let is_start = |line: &SourceLine| {
+            line.file.starts_with("raft/") && line.function.rsplit("::").next() == Some("start")
         };
-        let handlers = self.groups.iter().filter(|group| group.is_handler);
-        let waiting = handlers.filter(|group| group.status.as_ref().is_some_and(is_locked_out));
+        let is_locked_out = |group: &&ThreadGroup| {
+            let lines = || group.status.iter().flat_map(ThreadStatus::lines);
+            let waits_for_lock = group.is_handler && wait_reason(group) == Some(WaitReason::Lock);
+            (waits_for_lock || lines().any(is_start))
+                && lines().any(|line| line.file.starts_with("kvraft/"))
+        };
+        let waiting = self.groups.iter().filter(is_locked_out);
         waiting.filter_map(ThreadGroup::single_server).collect()
     }
 }
@@ -68,7 +75,7 @@ fn list_simulated(threads: &[ThreadInfo]) -> (Vec<ThreadEntry>, usize) {
             let task = parse_task_name(name);
             // An idle thread of the pool has the number of the server that started it.
             if !record::task_name_without_server(&task).starts_with(POOL_THREAD_PREFIX) {
-                entries.push(new_entry(thread, task));
+                entries.push(ThreadEntry::new(thread.id, task));
             }
         }
     }
@@ -90,19 +97,10 @@ fn list_in_real_time(threads: &[ThreadInfo]) -> (Vec<ThreadEntry>, usize) {
         if thread_owners::tag_of_thread(thread).is_some_and(server_threads::is_killed) {
             crashed_count += 1;
         } else {
-            entries.push(new_entry(thread, task));
+            entries.push(ThreadEntry::new(thread.id, task));
         }
     }
     (entries, crashed_count)
-}
-
-fn new_entry(thread: &ThreadInfo, task: TaskName) -> ThreadEntry {
-    ThreadEntry {
-        id: Some(thread.id),
-        task,
-        is_std_thread: false,
-        spawn_site: None,
-    }
 }
 
 fn find_test_thread(threads: &[ThreadInfo]) -> Option<usize> {

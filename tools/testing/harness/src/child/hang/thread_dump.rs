@@ -1,14 +1,14 @@
 //! Lists threads with what they wait for and their lines in the solution, with the cause first.
 //!
 //! The threads that hold others up come first, then those that wait for a lock, and then the
-//! handlers and clerks. Idle threads are only counted. Threads with the same purpose at the same
-//! place share a line, whatever their server. The order rests on guesses, but the text does not.
+//! handlers and clerks. The rest are listed briefly. Threads with the same purpose and place share
+//! an entry, whatever their server. The order rests on guesses, but the text does not.
 
 use super::findings::is_in_service;
 use super::live_threads::TEST_THREAD_NAME;
 use super::wait_graph::{Node, WaitGraph, wait_reason};
 use crate::child::source_files::is_server_or_clerk_file;
-use crate::child::thread_groups::{ThreadGroup, mask_numbers, sum_by_name};
+use crate::child::thread_groups::{ThreadGroup, mask_numbers};
 use crate::child::wait_reason::WaitReason;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -19,8 +19,8 @@ const MAX_UNBLOCKED_LINES: usize = 5;
 
 const MAX_SHOWN_CALLERS: usize = 2;
 
-/// How many purposes a line of several kinds of threads names.
-const MAX_NAMED_PURPOSES: usize = 4;
+/// The number of entries in a line of a brief list. A longer line could be cut off.
+const MAX_BRIEF_ENTRIES: usize = 5;
 
 /// The server that a clerk waits for.
 pub(super) struct AwaitedServer {
@@ -32,7 +32,7 @@ pub(super) struct AwaitedServer {
 #[derive(Default)]
 pub(super) struct ThreadDump {
     pub(super) shown: String,
-    /// The lines of the threads that `shown` only counts or sums up.
+    /// The lines of the threads that `shown` lists only briefly or not at all.
     pub(super) omitted: String,
     /// Where the threads of `shown` wait. Unlike their number, this stays the same during a hang.
     pub(super) places: BTreeSet<String>,
@@ -50,8 +50,8 @@ impl ThreadDump {
         let mut dump = ThreadDump::default();
         let lines = merge_groups(graph, roots, awaited.as_ref());
         let mut room = MAX_UNBLOCKED_LINES;
-        let mut idle = Vec::new();
-        let mut other_count = 0;
+        let mut waiting = Vec::new();
+        let mut others = Vec::new();
         let last_shown = match roots {
             [] => Role::Active,
             _ => Role::AwaitedClient,
@@ -59,25 +59,28 @@ impl ThreadDump {
         for queue in lines.chunk_by(|a, b| a.role == Role::Victim && b.role == Role::Victim) {
             let line = &queue[0];
             if queue.len() > 1 {
-                dump.shown += &format!("  {}\n", describe_queue(queue));
+                dump.shown += &list_briefly("waiting for a lock", &Vec::from_iter(queue));
             } else if line.role <= Role::LockWaiter || (line.role <= last_shown && room > 0) {
                 room -= usize::from(line.role > Role::LockWaiter);
                 dump.shown += &format!("  {line}\n");
                 dump.places.extend(line.lasting_place());
                 continue;
-            } else if line.role == Role::Idle {
-                idle.push(line);
+            } else if line.role == Role::Waiting {
+                waiting.push(line);
             } else if line.role != Role::OutsideSolution {
-                other_count += line.thread_count();
+                others.push(line);
             }
             dump.omitted
                 .extend(queue.iter().map(|l| format!("  {l}\n")));
         }
-        if dump.shown.is_empty() && idle.is_empty() {
-            return dump;
+        dump.shown += &list_briefly("on a channel, condition variable or timer", &waiting);
+        dump.shown += &list_briefly("others", &others);
+        if !dump.shown.is_empty() {
+            dump.shown.insert_str(0, "Threads:\n");
+            if crashed_count > 0 {
+                dump.shown += &format!("  of crashed servers: {crashed_count}\n");
+            }
         }
-        let counts = format_counts(&idle, other_count, crashed_count);
-        dump.shown = format!("Threads:\n{}{counts}", dump.shown);
         dump
     }
 }
@@ -104,10 +107,10 @@ enum Role {
     AwaitedClient,
     Client,
     Handler,
-    /// Any other thread that is not known to be idle.
+    /// Any other thread of the solution that is not `Waiting`.
     Active,
-    /// A server's own thread that sleeps or waits for work, without a lock.
-    Idle,
+    /// A server's own thread that sleeps, receives or awaits a notification, without a known lock.
+    Waiting,
     /// It runs only the code of the test or of labrpc, and is listed only in the log.
     OutsideSolution,
 }
@@ -145,15 +148,10 @@ impl fmt::Display for DumpLine<'_> {
             [group] => group.name.clone(),
             groups => add_servers(&self.purpose(), groups),
         };
-        let count = format_thread_count(self.thread_count());
-        write!(f, "{count}: {name}{}", self.place)
-    }
-}
-
-fn format_thread_count(count: usize) -> String {
-    match count {
-        1 => "1 thread".to_string(),
-        _ => format!("{count} threads"),
+        match self.thread_count() {
+            1 => write!(f, "1 thread: {name}{}", self.place),
+            count => write!(f, "{count} threads: {name}{}", self.place),
+        }
     }
 }
 
@@ -167,54 +165,17 @@ fn add_servers(name: &str, groups: &[&ThreadGroup]) -> String {
     }
 }
 
-/// Sums up the lines of threads that only wait for a lock.
-fn describe_queue(queue: &[DumpLine<'_>]) -> String {
-    let mut numbers: BTreeMap<&str, BTreeSet<u32>> = BTreeMap::new();
-    let groups = queue.iter().flat_map(|line| &line.groups);
-    for status in groups.filter_map(|group| group.status.as_ref()) {
-        let line = &status.current_line;
-        numbers.entry(&line.file).or_default().insert(line.line);
+/// Returns lines such as "LABEL: 5 ticker at raft.rs:7; 4 apply loop at server.rs:9".
+fn list_briefly(label: &str, lines: &[&DumpLine<'_>]) -> String {
+    let mut text = String::new();
+    for chunk in lines.chunks(MAX_BRIEF_ENTRIES) {
+        let entries = chunk.iter().map(|line| {
+            let place = describe_brief_place(line.groups[0]).unwrap_or_default();
+            format!("{} {}{place}", line.thread_count(), line.purpose())
+        });
+        text += &format!("  {label}: {}\n", Vec::from_iter(entries).join("; "));
     }
-    let places = numbers.iter().map(|(file, numbers)| {
-        let numbers = Vec::from_iter(numbers.iter().map(u32::to_string));
-        format!("{file}:{}", numbers.join(", "))
-    });
-    format!(
-        "{}: {}; each waits for a lock at {}",
-        format_thread_count(queue.iter().map(DumpLine::thread_count).sum()),
-        list_purposes(queue.iter()),
-        Vec::from_iter(places).join(" or ")
-    )
-}
-
-/// Returns a list such as "5 ticker, 4 apply loop", with the most common purpose first.
-fn list_purposes<'a>(lines: impl Iterator<Item = &'a DumpLine<'a>>) -> String {
-    let totals = sum_by_name(lines.map(|line| (line.purpose(), line.thread_count())));
-    let (named, others) = totals.split_at(totals.len().min(MAX_NAMED_PURPOSES));
-    let mut parts = Vec::from_iter(named.iter().map(|(name, count)| format!("{count} {name}")));
-    if !others.is_empty() {
-        let count: usize = others.iter().map(|(_, count)| count).sum();
-        parts.push(format!("{count} more"));
-    }
-    parts.join(", ")
-}
-
-/// Returns the line that counts the threads that have no line of their own, if there are any.
-fn format_counts(idle: &[&DumpLine<'_>], other_count: usize, crashed_count: usize) -> String {
-    let mut parts = Vec::new();
-    if !idle.is_empty() {
-        parts.push(format!("idle: {}", list_purposes(idle.iter().copied())));
-    }
-    if other_count > 0 {
-        parts.push(format!("other threads: {other_count}"));
-    }
-    if crashed_count > 0 {
-        parts.push(format!("of crashed servers: {crashed_count}"));
-    }
-    if parts.is_empty() {
-        return String::new();
-    }
-    format!("  {}\n", parts.join("; "))
+    text
 }
 
 /// Returns "append to …" for "server 1: append to 2".
@@ -249,19 +210,13 @@ fn merge_groups<'a>(
         line.groups.push(group);
     }
     let mut lines = Vec::from_iter(lines.into_values());
-    // If most apply loops wait at one line, those at another line do not wait for work.
-    for index in 0..lines.len() {
-        let line = &lines[index];
-        let is_more_common = |other: &DumpLine<'_>| {
-            other.role == Role::Idle
-                && other.purpose() == line.purpose()
-                && other.thread_count() > line.thread_count()
-        };
-        if line.role == Role::Idle
-            && is_in_service(line.groups[0])
-            && lines.iter().any(is_more_common)
-        {
-            lines[index].role = Role::Active;
+    // If apply loops wait at different places, some may be stuck, so each gets a line of its own.
+    let waiting = lines.iter().filter(|line| line.role == Role::Waiting);
+    let purposes = Vec::from_iter(waiting.map(DumpLine::purpose));
+    for line in &mut lines {
+        let is_split = purposes.iter().filter(|p| **p == line.purpose()).count() > 1;
+        if line.role == Role::Waiting && is_in_service(line.groups[0]) && is_split {
+            line.role = Role::Active;
         }
     }
     lines.sort_by_key(|line| line.role);
@@ -278,9 +233,10 @@ fn may_be_in_solution(group: &ThreadGroup) -> bool {
 }
 
 fn find_role(graph: &WaitGraph<'_>, node: Node, awaited: Option<&AwaitedServer>) -> Role {
-    use WaitReason::{ChannelReceive, ChannelSend, Condvar, Lock, Parked, Select, Sleep};
+    use WaitReason::{ChannelReceive, ChannelSend, Condvar, Lock, Select, Sleep};
     let group = &graph.groups[node];
     let has_waiters = !graph.lock_waiters(node).is_empty();
+    let may_hold_lock = group.holds_lock == Some(true) || !graph.guards(node).is_empty();
     let is_on_awaited_server = awaited.is_some_and(|server| group.servers.contains(&server.number));
     let is_awaited_client = awaited.is_some_and(|server| {
         let mut names = group
@@ -300,11 +256,11 @@ fn find_role(graph: &WaitGraph<'_>, node: Node, awaited: Option<&AwaitedServer>)
         _ if group.is_handler => Role::Handler,
         _ if is_awaited_client || group.name == TEST_THREAD_NAME => Role::AwaitedClient,
         _ if group.servers.is_empty() => Role::Client,
-        Some(ChannelReceive | Condvar | Parked | Select | Sleep)
-            // If every thread is blocked for good, no work can come.
-            if graph.guards(node).is_empty() && !sim::is_deadlocked() =>
+        Some(ChannelReceive | Condvar | Select | Sleep)
+            // If every thread is blocked for good, each of them matters.
+            if !may_hold_lock && !sim::is_deadlocked() =>
         {
-            Role::Idle
+            Role::Waiting
         }
         _ => Role::Active,
     }
@@ -318,7 +274,8 @@ fn describe_place_in_solution(graph: &WaitGraph<'_>, node: Node) -> Option<Strin
         .lines()
         .filter(|line| is_server_or_clerk_file(&line.file));
     let innermost = lines.next()?;
-    let mut text = format!("; {} at {innermost}", status.wait_reason);
+    let reason = status.wait_reason;
+    let mut text = format!("; {reason} {} {innermost}", status.preposition);
     // The compiler merges equal closures, so the line of one that only calls on may be wrong.
     let callers = lines.filter(|line| !line.function.is_empty());
     // The trace shows which request a clerk waits for.
@@ -327,14 +284,31 @@ fn describe_place_in_solution(graph: &WaitGraph<'_>, node: Node) -> Option<Strin
         let file = file_name(&caller.file);
         text += &format!(", from {file}:{} {}", caller.line, caller.function);
     }
-    if let Some(holder) = &group.lock_holder {
-        text += &format!("; held by \"{}\"", purpose(holder));
+    if let Some(id) = group.lock_holder_id
+        && let Some(holder) = graph.groups.iter().find(|other| other.ids.contains(&id))
+    {
+        text += &format!("; held by \"{}\"", purpose(&holder.name));
+    }
+    if group.holds_lock == Some(true) {
+        text += "; holds a lock";
     }
     if let Some(guard) = graph.guards(node).first() {
         let file = file_name(&guard.file);
-        text += &format!("; locked {} at {file}:{}", guard.lock, guard.line);
+        text += &format!("; guard in scope: {} at {file}:{}", guard.lock, guard.line);
     }
     Some(text)
+}
+
+/// Returns the innermost line of the solution, or else the line that started the threads.
+fn describe_brief_place(group: &ThreadGroup) -> Option<String> {
+    let Some(status) = &group.status else {
+        let site = group.spawn_site?;
+        let file = file_name(site.file());
+        return Some(format!(" started at {file}:{}", site.line()));
+    };
+    let line = status.lines().find(|l| is_server_or_clerk_file(&l.file))?;
+    let file = file_name(&line.file);
+    Some(format!(" {} {file}:{}", status.preposition, line.line))
 }
 
 fn file_name(path: &str) -> &str {
