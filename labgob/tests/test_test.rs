@@ -448,11 +448,9 @@ fn decoding_errors_name_the_type_offset_and_cause() {
 #[test]
 fn length_prefix_errors_explain_the_cause() {
     use ErrorKind::{Malformed, Truncated};
-    let empty_input = "the input is empty (if it is persisted state or a snapshot, check \
-                       is_empty() before you decode)";
     let invalid_prefix = "the length prefix is invalid, so this is not labgob data";
     for (bytes, kind, reason) in [
-        (&[][..], Truncated, empty_input),
+        (&[][..], Truncated, "the input is empty"),
         (
             &[9, 7],
             Truncated,

@@ -14,9 +14,7 @@ use std::io::{self, Read};
 /// length prefix may be corrupt, so the buffer grows beyond this size only as bytes arrive.
 const MAX_PREALLOCATED_BYTES: u64 = 4096;
 
-/// The error text for an empty input, which usually means that nothing has been persisted yet.
-const EMPTY_INPUT_MESSAGE: &str = "the input is empty (if it is persisted state or a snapshot, \
-                                   check is_empty() before you decode)";
+const EMPTY_INPUT_MESSAGE: &str = "the input is empty";
 
 /// Decodes a value that must agree with one of `writers`, which describe the types from which a
 /// test has seen these bytes encoded. If there are none, this is one call of [`decode_payload`].

@@ -50,16 +50,17 @@ impl Config {
         let leaders = self.cluster.leaders_since(initial_term);
         match &leaders[..] {
             [] => {
-                let mut text = "`start` returned false on every server".to_string();
-                let is_leader = |i: &usize| matches!(self.cluster.state(*i), Some((_, true)));
+                let mut text = format!("`start` accepted no command from term {initial_term} on");
+                let state = |i: usize| self.cluster.state(i).unwrap_or_default();
+                let is_leader = |i: &usize| matches!(state(*i), (t, true) if t >= initial_term);
                 if let Some(i) = (0..self.n).find(is_leader) {
                     text += &format!(" (but get_state says that server {i} is the leader)");
                 }
                 text
             }
-            [(term, server)] => format!("the leader was server {server} in term {term}"),
+            [(term, server)] => format!("server {server} claimed to be the leader in term {term}"),
             [.., (term, server)] => format!(
-                "there were {} leaders, most recently server {server} in term {term}",
+                "servers claimed to lead {} terms, most recently server {server} in term {term}",
                 leaders.len()
             ),
         }

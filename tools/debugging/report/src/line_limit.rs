@@ -15,7 +15,7 @@ const MAX_LINES: usize = 22;
 const SHORT_LIST_SAVING_LINES: usize = 4;
 
 /// Cuts the least useful lines of `failure` and `history` until they fit the limit, or until only
-/// evidence and one help are left. `count_lines` measures a failure as it will be printed.
+/// evidence and one help for each layer are left. `count_lines` measures a failure as printed.
 pub fn shorten_for_terminal(
     failure: &mut Failure,
     history: &mut EventHistory,
@@ -46,8 +46,11 @@ pub fn shorten_for_terminal(
     cut_events(history, is_routine, room);
 
     let has_details_to_spare = is_check && history.mistake.is_some();
+    let diagnosis = history.diagnosis.as_ref();
+    let min_helps = 1 + usize::from(diagnosis.is_some_and(|one| one.has_help_for_both_layers));
     while count_lines(failure) + count_event_lines(history) > MAX_LINES
-        && (cut_advice(failure) || (has_details_to_spare && failure.remove_last_detail()))
+        && (cut_advice(failure, min_helps)
+            || (has_details_to_spare && failure.remove_last_detail()))
     {}
 }
 
@@ -70,16 +73,16 @@ fn count_event_lines(history: &EventHistory) -> usize {
     format_evidence(history).matches('\n').count()
 }
 
-/// Removes the `rule:` of the diagnosis, or else its last `help:` unless that is also the first.
+/// Removes the `rule:` of the diagnosis, or else its last `help:` if it has more than `min_helps`.
 /// Returns whether there was one.
-fn cut_advice(failure: &mut Failure) -> bool {
+fn cut_advice(failure: &mut Failure, min_helps: usize) -> bool {
     let Some(diagnosis) = &mut failure.diagnosis else {
         return false;
     };
     let mut lines = Vec::from_iter(diagnosis.body.lines());
     let rule = lines.iter().position(|line| line.starts_with("  rule: "));
     let helps = (0..lines.len()).filter(|number| lines[*number].starts_with(HELP_PREFIX));
-    let Some(start) = rule.or(helps.skip(1).last()) else {
+    let Some(start) = rule.or(helps.skip(min_helps).last()) else {
         return false;
     };
     let later = lines[start + 1..].iter();
@@ -101,14 +104,17 @@ mod tests {
         recording.focus = Some(record::Focus::Mark(0));
         let template = crate::event_history(&Analysis::new(&recording), false).events[0].clone();
         let diagnosis = Diagnosis::new("why".to_string(), "rule").help("h1");
-        let diagnosis = diagnosis.help("h2");
+        let diagnosis = diagnosis.help("h3").help_in_other_layer(true, "h2");
         for (excess, expected) in [
-            (0, "rule h1 h2 save apply reply last proof"),
-            (1, "rule h1 h2 save reply last proof"),
-            (3, "h1 h2 save last proof"),
-            (9, "h1 save last proof"),
+            (0, "rule h1 h2 h3 save apply reply last proof"),
+            (1, "rule h1 h2 h3 save reply last proof"),
+            (3, "h1 h2 h3 save last proof"),
+            (9, "h1 h2 save last proof"),
         ] {
-            let mut history = EventHistory::default();
+            let mut history = EventHistory {
+                diagnosis: Some(diagnosis.clone()),
+                ..EventHistory::default()
+            };
             for text in ["save", "apply", "reply", "last", "proof"] {
                 let mut event = template.clone();
                 event.at *= history.events.len() as u32;
@@ -118,8 +124,8 @@ mod tests {
                 history.events.push(event);
             }
             let mut failure = Failure::default().with_diagnosis(Some(&diagnosis));
-            // The diagnosis has four lines, and the events have six with their heading.
-            let count = |one: &Failure| one.to_string().lines().count() + MAX_LINES - 10 + excess;
+            // The diagnosis has five lines, and the events have six with their heading.
+            let count = |one: &Failure| one.to_string().lines().count() + MAX_LINES - 11 + excess;
             shorten_for_terminal(&mut failure, &mut history, &count);
             let body = failure.diagnosis.unwrap().body;
             let mut kept = Vec::from_iter(body.lines().map(|line| &line[HELP_PREFIX.len()..]));

@@ -4,7 +4,7 @@ use crate::analysis::coverage::Count;
 use crate::analysis::inference::Analysis;
 use crate::analysis::text::{format_seconds, format_time, wrap_line};
 use crate::event_history::EventHistory;
-use crate::event_history::event::{Anchor, Event};
+use crate::event_history::event::Event;
 use crate::event_history::verification::{VERIFY_ENV_VAR, verify};
 use crate::explain::client_requests::return_time;
 use record::Invocation;
@@ -177,11 +177,11 @@ fn format_heading(history: &EventHistory, events: &[&Event]) -> String {
         heading += &format!(" on server {}, from {begin}", subject.server);
     }
     let mut remarks = Vec::new();
-    if history.evidence().next().is_some() {
+    if events.iter().any(|event| event.is_evidence) {
         remarks.push("* is evidence".to_string());
     }
-    let mut anchors = events.iter().map(|event| event.anchor);
-    if anchors.any(|anchor| matches!(anchor, Anchor::Rpc { .. })) {
+    let is_used = |label: &str| events.iter().any(|event| event.description.contains(label));
+    if is_used(", prevLog ") || is_used(", lastLog ") || is_used(", lastIncluded ") {
         remarks.push("2/1 is index/term".to_string());
     }
     match history.count_omitted(events) {

@@ -2,7 +2,7 @@
 
 use crate::anomaly::{KvOperation, ReadAnomaly, find_read_anomaly};
 use harness::record::Counterexample;
-use linearizability::{CheckResult, KvModel, KvOp, PartExplanation, Prefix, explain_operations};
+use linearizability::{CheckResult, KvModel, explain_operations};
 use std::time::{Duration, Instant};
 
 /// How long the checker may search for the point at which a history stops being linearizable.
@@ -30,12 +30,17 @@ pub(crate) fn explain_violations(
     let mut counterexamples = Vec::new();
     for part in &parts {
         let prefix = &part.prefixes[0];
-        let anomaly = find_anomaly(operations, part, prefix);
+        let get = prefix.refused.first().map(|i| &operations[*i]);
+        let same_key = Vec::from_iter(part.operations.iter().map(|i| &operations[*i]));
+        let anomaly = get.and_then(|get| find_read_anomaly(&same_key, get));
         // The failure report follows the first violation.
         if counterexamples.is_empty() {
             focus_on_anomaly(anomaly.as_ref());
         }
-        let note = describe_violation(operations, part, prefix, anomaly, clock_offset);
+        let note = match get {
+            Some(get) => describe_violation(get, anomaly, clock_offset),
+            None => format!("key {:?} is not linearizable", same_key[0].input.key),
+        };
         counterexamples.push(Counterexample {
             order: to_recording_ids(&prefix.order),
             refused: to_recording_ids(&prefix.refused),
@@ -61,17 +66,6 @@ fn summarize(counterexamples: &[Counterexample]) -> String {
     }
 }
 
-/// Finds what is wrong with the result of the get that cannot follow `prefix`.
-fn find_anomaly<'a>(
-    operations: &'a [KvOperation],
-    part: &PartExplanation,
-    prefix: &Prefix,
-) -> Option<ReadAnomaly<'a>> {
-    let get = &operations[*prefix.refused.first()?];
-    let same_key: Vec<&KvOperation> = part.operations.iter().map(|i| &operations[*i]).collect();
-    find_read_anomaly(&same_key, get)
-}
-
 fn focus_on_anomaly(anomaly: Option<&ReadAnomaly<'_>>) {
     match anomaly {
         Some(ReadAnomaly::Unseen(write)) => harness::record::focus_on_text(&write.input.value),
@@ -80,28 +74,14 @@ fn focus_on_anomaly(anomaly: Option<&ReadAnomaly<'_>>) {
     }
 }
 
-/// Describes why the operations on one key are not linearizable. `prefix` is the longest sequence
-/// of those operations that the checker could linearize, and the description blames a get that
-/// cannot come next. `clock_offset` is the time from the start of the test to the start of the
-/// history.
+/// Describes a get that cannot follow the longest sequence that the checker could linearize.
+/// `clock_offset` is the time from the start of the test to the start of the history.
 fn describe_violation(
-    operations: &[KvOperation],
-    part: &PartExplanation,
-    prefix: &Prefix,
+    get: &KvOperation,
     anomaly: Option<ReadAnomaly<'_>>,
     clock_offset: Duration,
 ) -> String {
-    let key = &operations[part.operations[0]].input.key;
-    let explained = format!(
-        "the longest valid order has {} of its {} operations and leaves {}",
-        prefix.order.len(),
-        part.operations.len(),
-        harness::excerpt(&value_after_prefix(operations, prefix))
-    );
-    let Some(get) = prefix.refused.first().map(|i| &operations[*i]) else {
-        return format!("key {key:?} is not linearizable\n{explained}");
-    };
-
+    let key = &get.input.key;
     let format_time = |nanos: i64| {
         let seconds = clock_offset.as_secs_f64() + nanos as f64 / 1e9;
         format!("{seconds:.4} s")
@@ -128,20 +108,5 @@ fn describe_violation(
         }
         None => {}
     }
-    lines.push(explained);
     lines.join("\n")
-}
-
-/// Returns the value that a key has after the operations in `prefix` are applied in order.
-fn value_after_prefix(operations: &[KvOperation], prefix: &Prefix) -> String {
-    let mut value = String::new();
-    for index in &prefix.order {
-        let input = &operations[*index].input;
-        match input.op {
-            KvOp::Get => {}
-            KvOp::Put => value.clone_from(&input.value),
-            KvOp::Append => value.push_str(&input.value),
-        }
-    }
-    value
 }

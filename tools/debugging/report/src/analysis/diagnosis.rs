@@ -42,6 +42,8 @@ pub struct Diagnosis {
     pub(crate) rule: &'static str,
     /// The possible causes that fit the evidence, with the likeliest first.
     help: Vec<&'static str>,
+    /// Whether one of the first two lines of `help` is about Raft, and the other about the service.
+    pub(crate) has_help_for_both_layers: bool,
     /// The line in `help` that tells the student to persist, if there is one.
     persist_help: Option<&'static str>,
     /// The server that broke the rule, if the recording shows it.
@@ -84,6 +86,7 @@ impl Diagnosis {
             assumptions: None,
             rule,
             help: Vec::new(),
+            has_help_for_both_layers: false,
             persist_help: None,
             offender: None,
             layer: None,
@@ -159,6 +162,16 @@ impl Diagnosis {
     /// Adds a `help:` line only if `fits_evidence` is true.
     pub(crate) fn help_if(self, fits_evidence: bool, text: &'static str) -> Diagnosis {
         if fits_evidence { self.help(text) } else { self }
+    }
+
+    /// Like [`help_if`](Self::help_if), for a cause in Raft if the first help is about the service,
+    /// or the other way around. It becomes the second help, and the terminal always shows it.
+    pub(crate) fn help_in_other_layer(mut self, fits_evidence: bool, text: &'static str) -> Self {
+        if fits_evidence {
+            self.help.insert(self.help.len().min(1), text);
+            self.has_help_for_both_layers = true;
+        }
+        self
     }
 
     /// Like [`help_if`](Self::help_if), for advice to persist the state before a crash. It is

@@ -47,7 +47,7 @@ pub struct Recording {
     pub(crate) end: Duration,
     /// The server whose `get_state()` never returned, and the time of that call.
     pub(crate) unresponsive: Option<(usize, Duration)>,
-    /// The servers on which a handler of the service was waiting for a lock at the end.
+    /// The servers on which the service was waiting for a lock or for `start` at the end.
     pub(crate) locked_out_handlers: Vec<usize>,
     /// Why the servers' events and the RPCs were left out, if they were.
     pub(crate) out_of_scope: Option<record::OutOfScope>,

@@ -4,7 +4,7 @@ use super::EventHistory;
 use super::event::{Anchor, Event};
 use super::story::topic;
 use super::wording::{describe_first_decode, describe_persist, describe_wakeup, rpc_id};
-use record::{CallSite, Focus};
+use record::{CallSite, Focus, Wakeup};
 
 /// The number of callers that are shown for an RPC or a send on the apply channel.
 const MAX_SEND_CALLERS: usize = 1;
@@ -88,7 +88,7 @@ impl EventHistory {
                     // The reader may have been woken by one of the test's threads instead.
                     let chain = record::apply_wakeups(id)
                         .filter(|chain| describe(chain.wakeup.site, 0).is_some());
-                    let wakeup = chain.and_then(|chain| chain.cause);
+                    let wakeup = chain.and_then(|chain| chain.cause).filter(is_deliberate);
                     calls.extend(wakeup.map(|wakeup| describe_wakeup(server, wakeup)));
                 }
                 _ => {}
@@ -98,7 +98,8 @@ impl EventHistory {
             call.is_evidence = true;
         }
         if let Some(server) = self.suspect_server().filter(|_| self.is_on_suspect_server) {
-            calls.extend(record::last_wakeup().map(|wakeup| describe_wakeup(server, wakeup)));
+            let wakeup = record::last_wakeup().filter(is_deliberate);
+            calls.extend(wakeup.map(|wakeup| describe_wakeup(server, wakeup)));
         }
         calls
     }
@@ -114,6 +115,17 @@ impl EventHistory {
                 && self.evidence().any(is_later_restart)
         })
     }
+}
+
+/// Whether the solution itself sent on a channel or notified a condition variable. A thread is also
+/// woken when a lock is released, or by labrpc.
+fn is_deliberate(wakeup: &Wakeup) -> bool {
+    let frames = sim::symbolize(wakeup.site.backtraces.concat().into_iter());
+    let is_in = |frame: &sim::Frame, folder| frame.file.to_string_lossy().contains(folder);
+    let mut library = frames.iter().take_while(|frame| !is_in(frame, "raft/src/"));
+    !library.clone().any(|frame| is_in(frame, "labrpc/src/"))
+        && library
+            .any(|frame| frame.function.contains("send") || frame.function.contains("notify_"))
 }
 
 fn describe_place(event: &Event, describe: CallSiteFormatter) -> Option<String> {

@@ -3,7 +3,6 @@
 use super::event::{Anchor, Event};
 use super::{EventHistory, ExecutedCode};
 use crate::analysis::diagnosis::Layer;
-use crate::analysis::text::format_time;
 use record::{Focus, Rpc, Segments};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -30,12 +29,8 @@ impl EventHistory {
         };
         let describe_diagnosis = |events: Vec<&Event>, folder: &str| {
             let numbers = events.iter().flat_map(|e| event_segments(&segments, e));
-            let line = describe(
-                "code that ran around these events",
-                numbers.collect(),
-                folder,
-            );
-            line.map(ExecutedCode::OfDiagnosis)
+            let label = "code that ran around these events";
+            describe(label, numbers.collect(), folder).map(ExecutedCode::OfDiagnosis)
         };
 
         if is_diagnosed_by_test {
@@ -49,14 +44,9 @@ impl EventHistory {
             let numbers = BTreeSet::from_iter(segments.leading_to(failed_segment));
             let line = describe("code that ran just before", numbers, "");
             self.executed_code = line.map(ExecutedCode::BeforeFailure);
-        } else if let Some(event) = &self.main_request {
-            let server = event
-                .server
-                .map_or("the clerk".to_string(), |n| format!("server {n}"));
-            let label = format!("code that ran on {server} around {}", format_time(event.at));
-            let line = describe(&label, event_segments(&segments, event), "kvraft/");
-            self.executed_code = line.map(ExecutedCode::BeforeFailure);
-        } else if let Some(event) = self.main_event() {
+        } else if self.trace.is_none()
+            && let Some(event) = self.events.iter_mut().rfind(|event| is_rpc_or_entry(event))
+        {
             let label = match event.recorded_count() {
                 1 => "code that ran",
                 _ => "code that ran the last time",
@@ -65,16 +55,13 @@ impl EventHistory {
             event.source_locations.splice(0..0, line);
         }
     }
+}
 
-    /// Returns the event that says most about a failure without a diagnosis.
-    fn main_event(&mut self) -> Option<&mut Event> {
-        self.events.iter_mut().rfind(|event| {
-            matches!(
-                event.anchor,
-                Anchor::Focus(Focus::Mark(_)) | Anchor::Rpc { .. }
-            )
-        })
-    }
+fn is_rpc_or_entry(event: &Event) -> bool {
+    matches!(
+        event.anchor,
+        Anchor::Focus(Focus::Mark(_)) | Anchor::Rpc { .. }
+    )
 }
 
 fn source_folder(layer: Layer) -> &'static str {

@@ -55,7 +55,7 @@ impl Recording {
         recording
     }
 
-    /// Records the servers on which a handler of the key/value service is waiting for a lock.
+    /// Records the servers on which the key/value service is waiting for a lock or for `start`.
     #[doc(hidden)]
     pub fn set_locked_out_handlers(&mut self, servers: Vec<usize>) {
         self.locked_out_handlers = servers;

@@ -1,6 +1,6 @@
 //! The rows of a trace, which show an operation's requests and what the servers did with them.
 
-use super::{Row, TEXT_END_CHARS, threads};
+use super::{Row, TEXT_END_CHARS, threads::locate_thread};
 use crate::analysis::citation::CitableRpc;
 use crate::analysis::coverage::Count;
 use crate::analysis::facts::Role;
@@ -11,7 +11,7 @@ use crate::event_history::wording::{shorten, without_struct_name};
 use crate::explain::client_requests::{ClientRequest, IdFields, format_id_fields, return_time};
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, OperationTrace, StartUse};
-use record::{Focus, RecordedRpcs};
+use record::{Focus, RecordedRpcs, ThreadActivity::Handler};
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
@@ -288,7 +288,7 @@ fn locate_handlers(requests: &[&ClientRequest]) -> Option<String> {
     if requests.len() > MAX_LOCATED_HANDLERS {
         return None;
     }
-    let mut places = requests.iter().map(|r| threads::locate_handler(r.rpc_id));
+    let mut places = requests.iter().map(|r| locate_thread(Handler(r.rpc_id)));
     let first = places.next()??;
     places
         .all(|place| place.as_ref() == Some(&first))
@@ -339,8 +339,9 @@ fn describe_group(analysis: &ServiceAnalysis<'_, '_>, group: &Group<'_, '_>, cou
     let start = match (first.start, event.index) {
         _ if request.arrived.is_none() => String::new(),
         (StartUse::Called, Some(index)) if attempts.len() == 1 => format!("index {index}"),
-        (StartUse::Called, _) => "called".to_string(),
-        (StartUse::Refused, _) => "refused".to_string(),
+        // Until the handler has replied, nothing shows that `start` has returned.
+        (StartUse::Refused, _) if group.outcome == Outcome::Replied => "refused".to_string(),
+        (StartUse::Called | StartUse::Refused, _) => "called".to_string(),
         (StartUse::NotCalled, _) => "not called".to_string(),
         (StartUse::RefusedOrNotCalled, _) => "no entry".to_string(),
         (StartUse::Unknown, _) => "unknown".to_string(),

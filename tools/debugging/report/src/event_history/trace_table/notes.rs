@@ -1,11 +1,12 @@
 //! The notes of a trace. Each is an observation that has no place in a row.
 
-use super::threads;
+use super::threads::{locate, locate_thread};
 use crate::analysis::coverage::Source;
 use crate::event_history::wording::shorten;
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, OperationTrace, Trace};
 use crate::partitions::format_server_list;
+use record::ThreadActivity::Conversion;
 
 /// A long request is cut to this many characters at each end.
 const REQUEST_END_CHARS: usize = 70;
@@ -23,7 +24,7 @@ pub(super) fn list_notes(
     let Some(server) = waiting.and_then(|attempt| attempt.request.server) else {
         return notes;
     };
-    notes.extend(describe_apply_loop(analysis, server));
+    notes.extend(describe_ended_apply_loop(analysis, server));
     let leaders = analysis.leaders_at(analysis.end);
     if !leaders.is_empty() && leaders != [server] {
         let list = format_server_list(&leaders);
@@ -48,14 +49,16 @@ fn describe_last_request(pending: &OperationTrace<'_>) -> Option<String> {
     })
 }
 
-/// Says where the thread that decoded the last command of `server` is at the end of the test.
-fn describe_apply_loop(analysis: &ServiceAnalysis<'_, '_>, server: usize) -> Option<String> {
+/// Reports an apply loop that has ended, because the list of threads cannot show it.
+fn describe_ended_apply_loop(analysis: &ServiceAnalysis<'_, '_>, server: usize) -> Option<String> {
     let log = analysis.command_log();
     let last = log.applies_until(analysis, server, analysis.end).pop()?;
     let mut events = analysis.servers.service_events.iter();
     let latest = events.rfind(|e| e.server == server && e.thread == last.event.thread)?;
-    let state = threads::describe_apply_thread(latest)?;
-    Some(format!(
-        "now: the thread that decoded server {server}'s last command {state}"
-    ))
+    // Without debug information, no thread seems to be in the service.
+    let addresses = record::conversion_call_site(latest.at)?.backtraces.concat();
+    locate(&sim::symbolize(addresses.into_iter()))?;
+    let note = format!("now: the thread that decoded server {server}'s last command has ended");
+    let has_ended = locate_thread(Conversion(latest.at)).is_none();
+    has_ended.then_some(note)
 }

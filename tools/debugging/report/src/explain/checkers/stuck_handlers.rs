@@ -1,6 +1,6 @@
 //! Checkers for handlers that never return.
 //!
-//! A handler that waits for a lock is not to blame. The list of threads shows what holds it up.
+//! A handler that waits for a lock or for `start` is not to blame. The list of threads shows it.
 
 use super::service_evidence::{EITHER_LAYER_NOTE, is_stuck_since};
 use crate::analysis::citation::{CitableRpc, Citation};
@@ -118,13 +118,13 @@ pub(super) fn find_stuck_handler(analysis: &ServiceAnalysis<'_, '_>) -> Option<D
             "give up when the term changes, or when another command is applied at the handler's \
              index",
         )
-        .help_if(
+        .help_if(new_term.is_none(), REGISTRATION_HELP)
+        .help_if(new_term.is_none() && has_caught_up, WAKEUP_HELP)
+        .help_in_other_layer(
             !has_caught_up,
             "check that Raft sends every committed entry on the apply channel, and that the apply \
              loop keeps receiving them",
-        )
-        .help_if(new_term.is_none(), REGISTRATION_HELP)
-        .help_if(new_term.is_none() && has_caught_up, WAKEUP_HELP);
+        );
     if has_caught_up {
         return Some(diagnosis.blame_service(analysis, Layer::Server));
     }
