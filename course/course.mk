@@ -83,15 +83,18 @@ gradescope:
 	$(ASSESS)-gradescope.zip --gradescope --part $(call QUERY_LAB,part)$(MINIMAL_OPTION) $(GRADESCOPE)
 
 # FOLDER chooses among several workspaces in the submission. Students choose these names, so
-# neither make nor the shell may expand them.
+# neither make nor the shell may expand them, apart from a leading ~/.
+EXPAND_HOME = case $$OPENED_HANDIN in "~/"*) OPENED_HANDIN=$$HOME/$${OPENED_HANDIN\#??} ;; esac
 unexport HANDIN FOLDER
 open: export OPENED_HANDIN := $(value HANDIN)
 open: export OPENED_FOLDER := $(value FOLDER)
 open:
-	@[ -e "$$OPENED_HANDIN" ] || { echo "make open: name the submission with HANDIN=FILE" >&2; \
+	@$(EXPAND_HOME); \
+	[ -e "$$OPENED_HANDIN" ] || { echo "make open: name the submission with HANDIN=FILE" >&2; \
 	  [ -z "$$OPENED_HANDIN" ] || echo "The file \"$$OPENED_HANDIN\" does not exist." >&2; exit 2; }
 	$(call BUILD_TOOL,open-submission,60)
-	@$(QUIET_CARGO) run --package open-submission -- --part $(call QUERY_LAB,part) \
+	@$(EXPAND_HOME); \
+	$(QUIET_CARGO) run --package open-submission -- --part $(call QUERY_LAB,part) \
 	  $(if $(call IS_ON,WITH_RAFT),--with-raft) \
 	  $${OPENED_FOLDER:+"--solution-folder=$$OPENED_FOLDER"} -- "$$OPENED_HANDIN"
 
