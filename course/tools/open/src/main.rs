@@ -20,9 +20,12 @@ const WORKSPACES_DIR: &str = "opened";
 /// The grader's `RUSTC_WRAPPER`, which saves each student crate's macro expansion and dep-info.
 const RUSTC_WRAPPER: &str = "tools/grading/grade/src/build/rustc-submission.sh";
 
-const COMPILE_ERROR_WARNING: &str = "\
-warning: the submission does not compile, so its macros may not have been checked
-  help: fix it in the workspace, and pass that folder to make open before you run it";
+const COMPILE_ERROR_WARNING: &str =
+    "warning: the submission does not compile, so its macros may not have been checked";
+
+const SAME_RAFT_NOTE: &str = "\
+The submission already uses the provided Raft, so no second workspace is needed.
+Look for the bug in the service or the clerk, in the workspace without WITH_RAFT=1.";
 
 const PROVIDED_RAFT_WARNING: &str = "\
 warning: the service needs something that the provided Raft lacks (see the errors above)
@@ -59,27 +62,38 @@ fn open(cli: &Cli) -> Result<()> {
     let mut solution = read_solution(cli)?;
     reject_violations(solution.violations())?;
 
+    let provide_raft = || run(&mut Command::new("course/starter/provided-raft"));
+    let provided_raft = cli.with_raft.then(provide_raft).transpose()?;
+    let is_own_raft = |text: &String| rules::is_same_code(text, &solution.files[0].1);
+    if provided_raft.as_ref().is_some_and(is_own_raft) {
+        println!("{SAME_RAFT_NOTE}");
+        return Ok(());
+    }
+
     let mut workspace = create_workspace(cli)?;
     let own_errors = build(&solution, workspace.path())?;
     let mut errors = own_errors.clone();
-    if cli.with_raft {
+    if let Some(provided_raft) = provided_raft {
         let (file, text) = &mut solution.files[0];
-        *text = run(&mut Command::new("course/starter/provided-raft"))?;
+        *text = provided_raft;
         grade::force_remove_dir(&workspace.path().join(file.path).with_extension(""));
         errors = build(&solution, workspace.path())?;
     }
+    workspace.disable_cleanup(true);
+    let name = workspace.path().file_name().unwrap_or_default();
+    let folder = format!("{WORKSPACES_DIR}/{}", name.display());
     if let Some(errors) = errors {
         print_untrusted(&errors);
-        match own_errors {
-            Some(_) => eprintln!("{COMPILE_ERROR_WARNING}"),
-            None => eprintln!("{PROVIDED_RAFT_WARNING}"),
+        if own_errors.is_some() {
+            eprintln!("{COMPILE_ERROR_WARNING}");
+            println!("Fix the errors in {folder}, but do not run it there. Open it again with:");
+            println!("  make open HANDIN={folder} LAB={part}");
+            return Ok(());
         }
+        eprintln!("{PROVIDED_RAFT_WARNING}");
     }
 
-    workspace.disable_cleanup(true);
-    println!("Opened the submission. To test it, run:");
-    let name = workspace.path().file_name().unwrap_or_default();
-    println!("  cd {WORKSPACES_DIR}/{}", name.display());
+    println!("Opened the submission. To test it, run:\n  cd {folder}");
     if lab::build_dir(workspace.path()) != workspace.path().join("target") {
         println!("  unset CARGO_TARGET_DIR CARGO_BUILD_TARGET_DIR");
     }
