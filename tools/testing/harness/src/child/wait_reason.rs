@@ -11,7 +11,7 @@ pub enum WaitReason {
     Running,
     /// The thread is in `thread::sleep`.
     Sleep,
-    /// The thread is in a library call that is not recognized.
+    /// The thread is in library code that is not recognized, and that may be as brief as indexing.
     Unknown,
     /// The thread is waiting on a condition variable.
     Condvar,
@@ -94,7 +94,7 @@ impl fmt::Display for WaitReason {
             WaitReason::Parked => "is parked",
             WaitReason::Running => "runs",
             WaitReason::Sleep => "sleeps",
-            WaitReason::Unknown => "is in a library call",
+            WaitReason::Unknown => "is",
             WaitReason::Condvar => "waits on a condition variable",
             WaitReason::Lock => "waits for a lock",
             WaitReason::ChannelReceive => "waits to receive from a channel",
