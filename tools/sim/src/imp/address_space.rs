@@ -11,7 +11,7 @@
 //! too, or above 0x20_0000_0000 if the stack size is unlimited.
 
 use std::ffi::{c_int, c_void};
-use std::ops::Range;
+use std::{fs, ops::Range, sync::LazyLock};
 
 /// The addresses reserved for the stacks of simulated threads.
 pub(crate) const STACKS_RANGE: Range<usize> = if cfg!(target_arch = "aarch64") {
@@ -32,6 +32,12 @@ pub(crate) const MAX_PAGE_BYTES: usize = 64 << 10;
 
 /// How much of each stack counts toward a limit on the process's data.
 const COUNTED_STACK_BYTES: usize = 256 << 10;
+
+/// Whether even an unused mapping counts toward a limit: `ulimit -v`, or strict overcommit.
+pub(crate) static IS_ADDRESS_SPACE_LIMITED: LazyLock<bool> = LazyLock::new(|| {
+    let overcommit_mode = fs::read("/proc/sys/vm/overcommit_memory").unwrap_or_default();
+    has_limit(libc::RLIMIT_AS) || overcommit_mode == b"2\n"
+});
 
 const READ_AND_WRITE: c_int = libc::PROT_READ | libc::PROT_WRITE;
 
@@ -75,7 +81,7 @@ pub(crate) fn map_fixed(address: usize, size: usize) -> bool {
 /// a thread touches only the top of its stack. A thousand idle threads would exceed 2 GiB. Linux
 /// does not count a mapping that grows down, so under such a limit most of the stack is one.
 pub(crate) fn map_stack(address: usize, size: usize) -> bool {
-    if !has_data_limit() {
+    if !has_limit(libc::RLIMIT_DATA) {
         return map_fixed(address, size);
     }
     let counted_start = address + size - COUNTED_STACK_BYTES;
@@ -89,17 +95,17 @@ pub(crate) fn map_stack(address: usize, size: usize) -> bool {
 /// (`vm.max_map_count`), and some must be left for the heap and for reporting a failure.
 pub(crate) fn max_mapped_stacks() -> usize {
     const MAX_STACK_MAPPINGS: usize = 60_000;
-    let mappings_per_stack = if has_data_limit() { 3 } else { 1 };
+    let mappings_per_stack = if has_limit(libc::RLIMIT_DATA) { 3 } else { 1 };
     MAX_STACK_MAPPINGS / mappings_per_stack
 }
 
-fn has_data_limit() -> bool {
+fn has_limit(resource: libc::__rlimit_resource_t) -> bool {
     let mut limit = libc::rlimit {
         rlim_cur: libc::RLIM_INFINITY,
         rlim_max: libc::RLIM_INFINITY,
     };
     // SAFETY: the call only writes to `limit`.
-    unsafe { libc::getrlimit(libc::RLIMIT_DATA, &mut limit) };
+    unsafe { libc::getrlimit(resource, &mut limit) };
     limit.rlim_cur != libc::RLIM_INFINITY
 }
 

@@ -1,22 +1,27 @@
 //! Allocates the stacks of simulated threads at reproducible addresses.
 
-use super::address_space::{MAX_PAGE_BYTES, STACKS_RANGE, map_stack, max_mapped_stacks};
+use super::address_space::{IS_ADDRESS_SPACE_LIMITED, MAX_PAGE_BYTES, STACKS_RANGE};
+use super::address_space::{map_stack, max_mapped_stacks};
 use super::real_libc::{self, StartRoutine};
 use super::tls::TlsSegment;
 use std::collections::BTreeSet;
 use std::ffi::{c_int, c_void};
 use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex, PoisonError};
 
-/// The default stack size of a thread spawned by std.
-const DEFAULT_STACK_BYTES: usize = 2 << 20;
+/// The default stack size. Messages take virtual time, so a thread that retries by recursion goes
+/// less deep than in real time. If address space is scarce, the size is std's.
+static DEFAULT_STACK_BYTES: LazyLock<usize> = LazyLock::new(|| {
+    let is_scarce = cfg!(target_arch = "aarch64") || *IS_ADDRESS_SPACE_LIMITED;
+    if is_scarce { 2 << 20 } else { 64 << 20 }
+});
 
 /// The distance from the start of one default-size stack to the start of the next. The gap between
 /// two stacks is never mapped, so a stack overflow faults just as it does without simulation.
 const DEFAULT_STACK_STRIDE_BYTES: usize = if cfg!(target_arch = "aarch64") {
     4 << 20
 } else {
-    16 << 20
+    65 << 20
 };
 /// The number of stack size classes. Each class is twice as large as the previous one.
 const STACK_SIZE_CLASS_COUNT: usize = 10;
@@ -119,14 +124,14 @@ impl StackAllocator {
     /// Allocates a stack with at least `requested_size` usable bytes.
     pub(crate) fn allocate(&mut self, requested_size: usize) -> Result<Stack, StackError> {
         let size_class = requested_size
-            .div_ceil(DEFAULT_STACK_BYTES)
+            .div_ceil(*DEFAULT_STACK_BYTES)
             .max(1)
             .next_power_of_two()
             .trailing_zeros() as usize;
         if size_class >= STACK_SIZE_CLASS_COUNT {
             return Err(StackError::NoRoom);
         }
-        let size = (DEFAULT_STACK_BYTES << size_class) + bytes_reserved_for_libc();
+        let size = (*DEFAULT_STACK_BYTES << size_class) + bytes_reserved_for_libc();
         let stride = DEFAULT_STACK_STRIDE_BYTES << size_class;
         let pool = &mut self.pools[size_class];
         if let Some(address) = pool.free_addresses.pop() {
