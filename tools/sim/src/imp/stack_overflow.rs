@@ -17,11 +17,11 @@ static HAS_OVERFLOWED: AtomicBool = AtomicBool::new(false);
 
 static OVERFLOW_BACKTRACE: AddressBuffer = AddressBuffer::new();
 
-/// Makes a thread that overflows its stack call `on_overflow` and then block forever, instead of
-/// aborting the process.
+/// Makes a thread that overflows its stack call `on_overflow`, and wait ten seconds before it
+/// aborts the process. `on_overflow` runs in a signal handler, so it must not allocate or block.
 ///
-/// Another thread must poll [`stack_overflow_backtrace`] and exit the process. `on_overflow` runs
-/// in a signal handler, so it must not allocate or block.
+/// Meanwhile, another thread should poll [`stack_overflow_backtrace`] and exit the process. That
+/// thread may get stuck, because the one that overflowed keeps its locks, even those of `malloc`.
 pub fn catch_stack_overflows(on_overflow: fn()) {
     let _ = OVERFLOW_CALLBACK.set(on_overflow);
     // SAFETY: an all-zero `sigaction` is valid, and the handler has the right signature.
@@ -59,9 +59,9 @@ extern "C" fn handle_sigabrt(_signal: c_int) {
         on_overflow();
     }
     HAS_OVERFLOWED.store(true, Ordering::Release);
-    loop {
-        // SAFETY: the call takes no arguments.
-        unsafe { libc::pause() };
+    for _ in 0..100 {
+        // SAFETY: without descriptors, the call only waits. Unlike a sleep, it is not simulated.
+        unsafe { libc::poll(std::ptr::null_mut(), 0, 100) };
     }
 }
 

@@ -324,6 +324,12 @@ pub fn limited_user_id() -> Option<u32> {
     Some(user_id()).filter(|user| *user != 0)
 }
 
+/// Exits without running any cleanup, which could wait for a lock that a stuck thread holds.
+pub fn exit_at_once(code: i32) -> ! {
+    // SAFETY: the call takes one integer.
+    unsafe { libc::_exit(code) }
+}
+
 /// Returns the limit on the user's processes and threads (`ulimit -u`), if there is one.
 pub fn user_process_limit() -> Option<u64> {
     let mut limit = libc::rlimit {

@@ -12,6 +12,7 @@ pub use pipes::{
     AsFd, BorrowedFd, NonblockingReader, OwnedFd, Socket, available_bytes, output_pipe,
     set_read_timeout, socket_pair, wait_for_input, wait_for_stdin,
 };
+pub use std::process::exit as exit_at_once;
 
 use super::types::TerminalSize;
 use status::check_status;

@@ -177,7 +177,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_STRICT",
-        meaning: "Fails a test if a thread outlives `kill`, or panics after the test has passed.",
+        meaning: "Fails a test if a thread outlives `kill`, or panics or aborts after the pass.",
         values: "1",
         default: "print a warning",
         is_for_simulations: false,

@@ -150,6 +150,16 @@ fn a_limit_on_data_counts_only_the_top_of_each_stack() {
 
 #[test]
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
+fn large_stacks_do_not_use_up_a_limit_in_real_time() {
+    let run = |limit, test| simulate_with_limit(limit, test, &[("LAB_SIM", "0"), ("LAB_SEED", "")]);
+    run("-d 100000", "recurses_deeply").assert_passed_with(&["1\ntest recurses_deeply"]);
+    run("-d 100000", "overflows_in_a_handler").assert_failed_with(&["overflowed its stack"]);
+    run("-d 2500000", "starts_a_thousand_threads").assert_passed_with(&[]);
+    run("-v 8000000", "starts_a_thousand_threads").assert_passed_with(&[]);
+}
+
+#[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn running_out_of_memory_for_stacks_fails_the_test() {
     for switch in ["", "kernel"] {
         assert_runs_out_of_stacks("-v 1500000", &[("LAB_SIM_SWITCH", switch)]);

@@ -1,7 +1,9 @@
 //! The recording of the one test that this process runs. Each part has its own lock.
 
+use crate::call_sites::CALL_SITES;
 use crate::clock::{STOPPED_AT, elapsed, unique_timestamp};
 use crate::cluster_events::ClusterEvents;
+use crate::hooks::debug_log::LOG;
 use crate::operations::Operations;
 use crate::rpcs::RecordedRpcs;
 use std::cell::{Cell, RefCell};
@@ -104,6 +106,19 @@ pub fn freeze() {
         operations,
         events: Mutex::new(events.clone()),
     }))));
+}
+
+/// Returns whether the recording stays locked, as it does if a thread overflowed its stack in it.
+#[doc(hidden)]
+pub fn is_stuck() -> bool {
+    (0..200).all(|_| {
+        std::thread::sleep(Duration::from_millis(1));
+        RPCS.try_lock().is_err()
+            || OPERATIONS.try_lock().is_err()
+            || CLUSTER_EVENTS.try_lock().is_err()
+            || CALL_SITES.try_lock().is_err()
+            || LOG.try_lock().is_err()
+    })
 }
 
 /// Starts recording the events that a failure report needs. Until this is called, only the last few

@@ -28,9 +28,7 @@ pub fn check_raft_rules(has_violation: impl FnOnce() -> bool) {
     sim::flush_trace();
     // The violation is the failure, so the thread's last operation has nothing to do with it.
     sim::unsimulated(|| {
-        FailureReporter::acquire(None)
-            .without_focus()
-            .report_and_exit(new_failure(headline))
+        FailureReporter::acquire_without_focus().report_and_exit(new_failure(headline))
     });
 }
 

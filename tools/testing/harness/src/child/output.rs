@@ -4,7 +4,7 @@
 //! Write errors are ignored, because they mean that the output is no longer being read.
 
 use super::ipc;
-use crate::protocol::{LATE_OUTPUT_MARKER, RESULT_SEPARATOR};
+use crate::protocol::{LATE_OUTPUT_MARKER, RESULT_SEPARATOR, RESUMED_OUTPUT_MARKER};
 use crate::terminal::format_for_terminal;
 use sim::os::AsFd;
 use std::fs::File;
@@ -64,6 +64,11 @@ pub(super) fn limit_late_output() {
     }
     IS_LIMITED.store(true, Ordering::SeqCst);
     write_stdout("");
+}
+
+pub(super) fn unlimit_output() {
+    IS_LIMITED.store(false, Ordering::SeqCst);
+    write_stdout(RESUMED_OUTPUT_MARKER);
 }
 
 pub(super) fn is_limited() -> bool {

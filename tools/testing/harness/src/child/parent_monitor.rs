@@ -1,7 +1,7 @@
-//! The thread that watches the connection to the parent and the budget. It is never simulated.
+//! The thread that watches the parent, the budget and the stacks. It is never simulated.
 
 use super::budget::BudgetMeter;
-use super::{ipc, stuck_warning};
+use super::{ipc, stuck_warning, watchdog};
 use crate::protocol::ChildMessage;
 use sim::os::StdinEvent;
 use std::time::Duration;
@@ -26,8 +26,9 @@ pub(super) fn start() -> std::io::Result<()> {
 fn watch() -> ! {
     let mut meter = BudgetMeter::default();
     loop {
+        watchdog::poll_stack_overflow();
         match sim::os::wait_for_stdin(BUDGET_POLL_INTERVAL) {
-            Some(StdinEvent::Closed) => std::process::exit(1),
+            Some(StdinEvent::Closed) => sim::os::exit_at_once(1),
             Some(StdinEvent::Input) => stuck_warning::interrupt(),
             _ => {
                 if let Some(limit) = meter.poll() {

@@ -55,6 +55,7 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
         }
         let stuck_call = stuck_calls.poll();
         if (stuck_call.is_some() || record::unresponsive_server().is_some())
+            && !watchdog::is_pass_final()
             && let Some(deadlock) = deadlock::find_with_detector()
         {
             watchdog::fail_with_deadlock(deadlock);

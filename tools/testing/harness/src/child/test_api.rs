@@ -1,18 +1,22 @@
 //! The functions that a test calls to report its title, warnings, measurements and success.
 
-use super::output::{limit_late_output, write_stdout};
-use super::{ipc, lock_ignoring_poison};
+use super::output::{limit_late_output, unlimit_output, write_stdout};
+use super::{current_thread, finish, ipc, lock_ignoring_poison, watchdog};
 use crate::protocol::{ChildMessage, RunRequest, format_warning};
 use crate::terminal::wrap_message;
 use lines::PassedLine;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 /// The test's "Passed" line, which is set once the test has passed all of its checks.
 static PASSED_LINE: Mutex<Option<PassedLine>> = Mutex::new(None);
 
+pub(super) static HAD_FINAL_PASS: AtomicBool = AtomicBool::new(false);
+
 /// Records the test's title and prints it as the Go lab does: "Test: one client (3A) ...".
 pub fn begin_test(title: &str) {
+    resume_test();
     record::set_title(title);
     let line = format!("{title} ...");
     println!("{line}");
@@ -25,12 +29,31 @@ pub fn begin_test(title: &str) {
 
 /// Declares that the test has passed its checks. `line` is printed after the test function returns.
 ///
-/// After this call, a panic on a background thread causes only a warning. The exception is a test
-/// with [`LeakPolicy::Fail`](crate::LeakPolicy::Fail), which such a panic fails. Only the start of
-/// any further output is shown.
+/// The pass is then final, so a background thread can cause only a warning, even if it ends the
+/// process. The exception is a test with [`LeakPolicy::Fail`](crate::LeakPolicy::Fail). Only the
+/// start of any further output is shown.
 pub fn mark_passed(line: PassedLine) {
-    *passed_line() = Some(line);
-    sim::unsimulated(limit_late_output);
+    sim::unsimulated(|| {
+        watchdog::poll_stack_overflow();
+        *passed_line() = Some(line);
+        if watchdog::is_pass_final() {
+            HAD_FINAL_PASS.store(true, Ordering::SeqCst);
+            finish::send_provisional_pass();
+        }
+        limit_late_output();
+    });
+}
+
+/// Undoes any [`mark_passed`], because the test goes on with another cluster or title.
+#[doc(hidden)]
+pub fn resume_test() {
+    sim::unsimulated(|| {
+        // The final check creates clusters too, but not on the test's thread.
+        if current_thread::is_test_thread() && passed_line().take().is_some() {
+            ipc::send_to_parent(ChildMessage::Resumed);
+            unlimit_output();
+        }
+    });
 }
 
 /// Locks and returns the line that was given to [`mark_passed`].

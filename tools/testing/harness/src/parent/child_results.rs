@@ -115,6 +115,8 @@ impl ChildResults {
                 };
                 self.store_result(result, is_final);
             }
+            ChildMessage::Resumed if self.has_provisional_failure() => {}
+            ChildMessage::Resumed => self.provisional_result = None,
             ChildMessage::SimulatorLimit => self.is_simulator_limit = true,
             ChildMessage::SuspendedThreads => self.has_suspended_threads = true,
             ChildMessage::OverBudget { limit } => {

@@ -6,7 +6,7 @@
 use super::late_output::LateOutput;
 use super::output_limit::OutputLimit;
 use super::output_tail::OutputTail;
-use crate::protocol::{LATE_OUTPUT_MARKER, RESULT_SEPARATOR};
+use crate::protocol::{LATE_OUTPUT_MARKER, RESULT_SEPARATOR, RESUMED_OUTPUT_MARKER};
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
@@ -51,7 +51,11 @@ impl PrintedOutput {
 
     /// Handles the child's next line, and passes it on without any separator or marker.
     pub(super) fn handle_line(&mut self, line: &[u8], on_output: &mut dyn FnMut(&[u8])) {
-        // Either one follows an unfinished `print!` on the same line.
+        // Each of these may follow an unfinished `print!` on the same line.
+        if let Some(text) = line.strip_suffix(RESUMED_OUTPUT_MARKER.as_bytes()) {
+            self.end_late_output(on_output);
+            return self.handle_line(text, on_output);
+        }
         let before_separator = line.strip_suffix(RESULT_SEPARATOR.as_bytes());
         let before_marker = line.strip_suffix(LATE_OUTPUT_MARKER.as_bytes());
         let text = before_separator.or(before_marker).unwrap_or(line);

@@ -6,9 +6,11 @@
 mod endless_analysis;
 mod executed_code;
 mod final_checks;
+mod final_passes;
 mod lock_cycles;
 mod many_runs;
 mod out_of_scope;
+mod recursion;
 mod slow;
 
 use crossbeam_channel::{Sender, bounded};
@@ -17,6 +19,10 @@ use executed_code::{
     fails_late_and_replays_slowly, panics_after_a_wakeup, panics_later_in_each_run,
 };
 use final_checks::{final_check_aborts, final_check_fails, final_check_hangs, final_check_panics};
+use final_passes::{
+    deadlocks_after_its_pass, exits_after_its_pass, exits_in_its_second_phase,
+    has_a_leftover_in_its_second_phase, overflows_after_its_pass, panics_in_its_second_phase,
+};
 use harness::record::{self, Counterexample, OpKind};
 use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
@@ -27,6 +33,7 @@ use many_runs::{
 };
 use out_of_scope::{has_a_named_server, has_an_undeclared_server, has_two_groups};
 use parking_lot::Mutex;
+use recursion::{overflows_while_recording, recurses_deeply};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use slow::{is_stuck_for_a_while, reports_slowly, waits_for_a_stuck_handler, warns_slowly};
@@ -67,7 +74,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 91] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 99] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -94,6 +101,9 @@ const SAMPLE_TESTS: [harness::Test; 91] = sample_tests! {
     warns_and_fails
     is_stuck_for_a_while reports_slowly waits_for_a_stuck_handler warns_slowly
     has_an_endless_analysis
+    recurses_deeply overflows_while_recording overflows_after_its_pass exits_after_its_pass
+    deadlocks_after_its_pass exits_in_its_second_phase panics_in_its_second_phase
+    has_a_leftover_in_its_second_phase
 };
 
 fn main() -> ExitCode {
@@ -1225,7 +1235,6 @@ fn leaves_a_process() {
 /// Exits early, leaving behind a process that keeps standard input and output open.
 fn leaves_a_process_and_exits() {
     leaves_a_process();
-    harness::mark_passed(PASSED_LINE);
     std::process::exit(0);
 }
 

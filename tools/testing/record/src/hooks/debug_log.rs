@@ -7,7 +7,7 @@ use lines::LogLine;
 use std::sync::Mutex;
 use std::time::Duration;
 
-static LOG: Mutex<LogBuffer> = Mutex::new(LogBuffer::new());
+pub(crate) static LOG: Mutex<LogBuffer> = Mutex::new(LogBuffer::new());
 
 /// Records a line of the debug log. In a simulation, call this inside [`sim::unsimulated`].
 pub fn push_log_line(line: LogLine) {
