@@ -56,3 +56,42 @@ fn fails_to_decode_another_type() {
     let bytes = labgob::encode(&(7_000_001_i32, 3_000_001_i32)).unwrap();
     labgob::decode::<(u64, u64)>(&bytes).unwrap();
 }
+
+fn recurse(depth: u64) -> u64 {
+    let frame = [depth; 128];
+    let below = if depth == 0 { 0 } else { recurse(depth - 1) };
+    std::hint::black_box(&frame)[0].min(below)
+}
+
+#[test]
+fn passes_with_deep_recursion_on_every_thread() {
+    let use_16_mib = || recurse(16 << 10);
+    use_16_mib();
+    std::thread::spawn(use_16_mib).join().unwrap();
+    harness::spawn("pool thread", use_16_mib).wait();
+}
+
+#[test]
+fn passes_despite_a_late_overflow() {
+    make_config(3, false, None).end();
+    harness::spawn("server 0: retries", || recurse(u64::MAX)).wait();
+}
+
+#[test]
+fn passes_despite_a_late_exit() {
+    make_config(3, false, None).end();
+    harness::spawn("server 0: ticker", || std::process::exit(1)).wait();
+}
+
+#[test]
+fn fails_after_an_exit_in_a_second_cluster() {
+    make_config(3, false, None).end();
+    make_config(5, false, None);
+    std::process::exit(3);
+}
+
+#[test]
+fn reports_its_process_and_hangs() {
+    println!("process {}", std::process::id());
+    sleep(Duration::from_secs(100));
+}

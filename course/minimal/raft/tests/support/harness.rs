@@ -7,11 +7,11 @@
 use crossbeam_channel::{Receiver, bounded};
 use parking_lot::Mutex;
 use std::io::{self, BufRead, BufReader, Write, stdout};
-use std::panic;
-use std::process::{Command, ExitCode, ExitStatus, Termination, exit};
+use std::process::{Command, ExitCode, ExitStatus, Stdio, Termination, exit};
 use std::sync::LazyLock;
 use std::thread::{self, ThreadId};
 use std::time::{Duration, Instant};
+use std::{fs, panic};
 
 const TEST_TIME_LIMIT: Duration = Duration::from_secs(120);
 
@@ -21,16 +21,24 @@ const STUCK_CALL_TIME: Duration = Duration::from_secs(10);
 /// How long a test waits for a server's `kill`.
 const KILL_WAIT_TIME: Duration = Duration::from_millis(50);
 
+/// Enough stack for a clerk that retries by recursion, at 100 MB for each second without a leader.
+const DEEP_STACK_BYTES: usize = 512 << 20;
+
 /// The name of the threads that call `kill`.
 const KILL_TASK_NAME: &str = "kill";
 
-/// The variable that is set in a child process. Set it yourself to run one test in a debugger.
+/// The variable that is "child" in a child process. Set it to 1 to run one test in a debugger.
 const CHILD_VARIABLE: &str = "LAB_TEST_PROCESS";
 
-// A child's exit codes. None is 0, so that `exit(0)` in a solution does not count as a pass.
-const FAILED_EXIT_CODE: i32 = 1;
+// A child's exit codes. They are unusual, so that a solution's own `exit` is not mistaken for one.
 const PASSED_EXIT_CODE: i32 = 24;
 const TIMEOUT_EXIT_CODE: i32 = 25;
+const FAILED_EXIT_CODE: i32 = 26;
+
+// A child prints these when its checks have passed, and when it goes on to further checks. If it
+// ends with another exit code than those above, the last one decides. The parent hides them.
+const PASSED_MARKER: &str = "\0passed\n";
+const RESUMED_MARKER: &str = "\0resumed\n";
 
 static START_TIME: LazyLock<Instant> = LazyLock::new(Instant::now);
 static PENDING_CALLS: Mutex<Vec<PendingCall>> = Mutex::new(Vec::new());
@@ -52,12 +60,19 @@ pub fn run_test<T: Termination>(path: &str, test: fn() -> T) {
         run_as_child(test);
     }
     let (_, name) = path.split_once("::").expect("a path has a crate");
-    let status = run_child(name).expect("cannot start a process");
+    let (status, has_passed) = run_child(name).expect("cannot start a process");
     let seconds = TEST_TIME_LIMIT.as_secs();
     let _ = match status.code() {
         Some(PASSED_EXIT_CODE) => return,
         Some(FAILED_EXIT_CODE) => Ok(()),
         Some(TIMEOUT_EXIT_CODE) => writeln!(stdout(), "test took longer than {seconds} seconds"),
+        _ if has_passed => {
+            let _ = writeln!(
+                stdout(),
+                "warning: after the pass, the process ended ({status})"
+            );
+            return;
+        }
         _ => writeln!(stdout(), "the test's process ended ({status})"),
     };
     // The cause has been printed, so panic without another message.
@@ -65,8 +80,9 @@ pub fn run_test<T: Termination>(path: &str, test: fn() -> T) {
 }
 
 /// Starts this program again to run only the test `name`, and shows its output as it arrives.
-/// It avoids `println!`, whose output Rust's test runner would hold back.
-fn run_child(name: &str) -> io::Result<ExitStatus> {
+/// It avoids `println!`, whose output Rust's test runner would hold back. It returns how the
+/// process ended, and whether the test had passed by then.
+fn run_child(name: &str) -> io::Result<(ExitStatus, bool)> {
     // Even with `--test-threads`, tests must not disturb each other's timing.
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock();
@@ -74,17 +90,41 @@ fn run_child(name: &str) -> io::Result<ExitStatus> {
     let (reader, writer) = io::pipe()?;
     let mut child = Command::new(std::env::current_exe()?)
         .args([name, "--exact", "--include-ignored", "--nocapture", "-q"])
-        .env(CHILD_VARIABLE, "1")
+        .env(CHILD_VARIABLE, "child")
+        // Each Get copies a value that is a little longer than the last, so no copy fits the hole
+        // that an earlier one left in the heap. This makes glibc keep large blocks out of it.
+        .env("MALLOC_MMAP_THRESHOLD_", "16384")
+        .envs(allow_deep_stacks().then_some(("RUST_MIN_STACK", DEEP_STACK_BYTES.to_string())))
+        .stdin(Stdio::piped())
         .stdout(writer.try_clone()?)
         .stderr(writer)
         .spawn()?;
+    let mut has_passed = false;
     for line in BufReader::new(reader).split(b'\n') {
-        let line = line?;
-        if line != b"running 1 test" {
-            let _ = stdout().write_all(&[&line[..], b"\n"].concat());
+        let mut line = String::from_utf8_lossy(&line?).into_owned() + "\n";
+        for marker in [PASSED_MARKER, RESUMED_MARKER] {
+            if line.ends_with(marker) {
+                line.truncate(line.len() - marker.len());
+                has_passed = marker == PASSED_MARKER;
+            }
+        }
+        if line != "running 1 test\n" {
+            let _ = stdout().write_all(line.as_bytes());
         }
     }
-    child.wait()
+    // `wait` would close the child's input first, which tells it that the parent has died.
+    let _input = child.stdin.take();
+    Ok((child.wait()?, has_passed))
+}
+
+/// Returns whether the unused part of a stack costs nothing, and keeps it out of core dumps.
+fn allow_deep_stacks() -> bool {
+    let _ = fs::write("/proc/self/coredump_filter", "0");
+    let read = |path| fs::read_to_string(path).unwrap_or_default();
+    let is_about_memory = |line: &str| line.contains("address space") || line.contains("data size");
+    let is_limit = |line: &str| is_about_memory(line) && line.contains(char::is_numeric);
+    let has_limit = read("/proc/self/limits").lines().any(is_limit);
+    usize::BITS == 64 && !has_limit && read("/proc/sys/vm/overcommit_memory") != "2\n"
 }
 
 fn run_as_child<T: Termination>(test: fn() -> T) -> ! {
@@ -93,7 +133,13 @@ fn run_as_child<T: Termination>(test: fn() -> T) -> ! {
     labgob::track_types(Default::default());
     exit_on_panic();
     thread::spawn(check_timeout);
-    thread::spawn(warn_about_stuck_calls);
+    if has_parent() {
+        // The parent keeps this process's input open for as long as it lives.
+        thread::spawn(|| {
+            let _ = io::copy(&mut io::stdin(), &mut io::sink());
+            exit(FAILED_EXIT_CODE);
+        });
+    }
 
     if test().report() != ExitCode::SUCCESS {
         exit(FAILED_EXIT_CODE);
@@ -130,22 +176,24 @@ fn exit_on_panic() {
     }));
 }
 
-/// Ends the test at its time limit, whereas Go's `checkTimeout` runs only when a test ends. This
-/// prints nothing, because a stuck thread may hold the lock on the output.
-fn check_timeout() {
-    thread::sleep(time_left());
-    exit(TIMEOUT_EXIT_CODE);
+/// Returns false if the test was started directly, as in a debugger.
+fn has_parent() -> bool {
+    std::env::var_os(CHILD_VARIABLE).is_some_and(|value| value == "child")
 }
 
-fn warn_about_stuck_calls() {
-    loop {
+/// Warns about stuck calls, and ends the test at its time limit. (Go's `checkTimeout` runs only
+/// when a test ends.) Other threads print, because a stuck thread may hold the lock on the output.
+fn check_timeout() {
+    while !time_left().is_zero() {
         thread::sleep(Duration::from_millis(100));
         let is_stuck = |call: &mut PendingCall| call.start_time.elapsed() >= STUCK_CALL_TIME;
         for PendingCall { description, .. } in PENDING_CALLS.lock().extract_if(.., is_stuck) {
             let seconds = STUCK_CALL_TIME.as_secs();
-            warn(&format!("{description} has not returned for {seconds} s"));
+            let message = format!("{description} has not returned for {seconds} s");
+            let _ = thread::Builder::new().spawn(move || warn(&message));
         }
     }
+    exit(TIMEOUT_EXIT_CODE);
 }
 
 /// Returns how much of the test's time limit is left.
@@ -156,13 +204,22 @@ pub fn time_left() -> Duration {
 /// Prints the line that begins a test.
 pub fn print_title(title: &str) {
     *HAS_PASSED.lock() = false;
+    resume_test();
     println!("{title} ...");
 }
 
-/// Prints the line that ends a test, and notes that the test has passed.
+/// Withdraws any earlier pass, because the test goes on with another cluster or title.
+pub fn resume_test() {
+    if has_parent() {
+        print!("{RESUMED_MARKER}");
+    }
+}
+
+/// Prints the line that ends a test. From now on, a killed server cannot make the test fail.
 pub fn mark_passed(statistics: &str) {
     *HAS_PASSED.lock() = true;
-    println!("  ... Passed --  {statistics}");
+    let marker = if has_parent() { PASSED_MARKER } else { "" };
+    print!("  ... Passed --  {statistics}\n{marker}");
 }
 
 pub fn warn(message: &str) {
