@@ -1,9 +1,11 @@
 //! Debugging output (Go: util.go).
 
+use std::time::Instant;
+
 /// Logs a line for debugging (Go: `DPrintf`).
 ///
-/// The line is printed if the program runs with `RUST_LOG=debug`. In the full handout's tests,
-/// `RUST_LOG=raft=debug` prints only the lines from the `raft` crate.
+/// The line is printed with its time if the program runs with `RUST_LOG=debug`. In the full
+/// handout's tests, `RUST_LOG=raft=debug` prints only the lines from the `raft` crate.
 #[macro_export]
 macro_rules! dprintf {
     ($($arg:tt)+) => {{
@@ -17,14 +19,16 @@ macro_rules! dprintf {
 #[doc(hidden)]
 pub fn install_unit_test_logger() {
     if log::max_level() == log::LevelFilter::Off
-        && std::env::var_os("RUST_LOG").is_some()
-        && log::set_logger(&UnitTestLogger).is_ok()
+        && let Ok(filters) = std::env::var("RUST_LOG")
+        && log::set_logger(Box::leak(Box::new(UnitTestLogger(Instant::now())))).is_ok()
     {
-        log::set_max_level(log::LevelFilter::Debug);
+        let levels = filters.split([',', '=']).flat_map(str::parse);
+        log::set_max_level(levels.max().unwrap_or(log::LevelFilter::Debug));
     }
 }
 
-struct UnitTestLogger;
+/// Prints each line with the seconds since the logger was installed.
+struct UnitTestLogger(Instant);
 
 impl log::Log for UnitTestLogger {
     fn enabled(&self, _: &log::Metadata<'_>) -> bool {
@@ -32,7 +36,7 @@ impl log::Log for UnitTestLogger {
     }
 
     fn log(&self, record: &log::Record<'_>) {
-        eprintln!("{}", record.args());
+        eprintln!("{:7.3} {}", self.0.elapsed().as_secs_f64(), record.args());
     }
 
     fn flush(&self) {}

@@ -95,3 +95,21 @@ fn reports_its_process_and_hangs() {
     println!("process {}", std::process::id());
     sleep(Duration::from_secs(100));
 }
+
+#[test]
+fn fails_after_an_exit_like_log_fatal() {
+    std::process::exit(1);
+}
+
+#[test]
+#[should_panic(expected = "boom")]
+fn passes_with_the_expected_panic() {
+    panic!("it went\nboom");
+}
+
+#[test]
+#[should_panic(expected = "boom")]
+fn fails_with_another_panic() {
+    println!("boom");
+    panic!("bang");
+}

@@ -1,6 +1,6 @@
 //! Inspects encoded values, either as readable text or as a flat list of fields.
 //!
-//! This is optional reading, because RPCs work without it. Failure reports use it to show the
+//! This is optional reading, because RPCs work without it. A failed test uses it to show the
 //! contents of messages. It lives here because only labrpc, its caller, knows the message types.
 
 use crate::codec::length_prefix;
@@ -9,6 +9,7 @@ use crate::inspect::listener::{Listener, Scalar};
 use crate::type_check::aliases::{FieldProbe, Names};
 use bincode::Result;
 use serde::de::{Deserialize, Error as _};
+use std::cell::Cell;
 use std::fmt::{self, Write};
 
 /// The length at which [`describe`] truncates its text.
@@ -23,6 +24,16 @@ const MAX_PREALLOCATED_FIELDS: usize = 1000;
 
 /// The initial capacity of an outline's tokens, which is enough for a struct with eight fields.
 const PREALLOCATED_TOKENS: usize = 24;
+
+thread_local! {
+    static MAX_OUTLINE_FRAGMENTS: Cell<usize> = const { Cell::new(MAX_DESCRIPTION_FRAGMENTS) };
+}
+
+/// Makes [`outline`] read the whole of a value on this thread, however long it is.
+#[doc(hidden)]
+pub fn lift_outline_limit() {
+    MAX_OUTLINE_FRAGMENTS.set(usize::MAX);
+}
 
 /// Formats an encoded `T` as text, like Go's `%+v`.
 ///
@@ -304,7 +315,7 @@ struct ValueInspector {
 impl ValueInspector {
     fn for_outline(input_len: usize) -> ValueInspector {
         ValueInspector {
-            budget: MAX_DESCRIPTION_FRAGMENTS,
+            budget: MAX_OUTLINE_FRAGMENTS.get(),
             skip_text: true,
             fields: Vec::with_capacity(input_len.min(MAX_PREALLOCATED_FIELDS)),
             current_field: Some(""),

@@ -4,6 +4,7 @@
 //! a child process, which exits after a panic, at the time limit, or when the test returns.
 #![allow(dead_code, reason = "each lab uses only some of these functions")]
 
+use super::last_rpcs::LastRpcs;
 use crossbeam_channel::{Receiver, bounded};
 use parking_lot::Mutex;
 use std::io::{self, BufRead, BufReader, Write, stdout};
@@ -27,7 +28,8 @@ const DEEP_STACK_BYTES: usize = 512 << 20;
 /// The name of the threads that call `kill`.
 const KILL_TASK_NAME: &str = "kill";
 
-/// The variable that is "child" in a child process. Set it to 1 to run one test in a debugger.
+/// If this variable is set, the test runs in this process. It is "child" in a child process, and
+/// "debugger" for `make debug`, which has no time limit.
 const CHILD_VARIABLE: &str = "LAB_TEST_PROCESS";
 
 // A child's exit codes. They are unusual, so that a solution's own `exit` is not mistaken for one.
@@ -35,12 +37,13 @@ const PASSED_EXIT_CODE: i32 = 24;
 const TIMEOUT_EXIT_CODE: i32 = 25;
 const FAILED_EXIT_CODE: i32 = 26;
 
-// A child prints these when its checks have passed, and when it goes on to further checks. If it
-// ends with another exit code than those above, the last one decides. The parent hides them.
-const PASSED_MARKER: &str = "\0passed\n";
-const RESUMED_MARKER: &str = "\0resumed\n";
+/// Starts a line on which a child tells its parent its state: "running", `PASSED_STATE`, or the
+/// message of a panic.
+const STATE_MARKER: &str = "\0state ";
+const PASSED_STATE: &str = "passed";
 
 static START_TIME: LazyLock<Instant> = LazyLock::new(Instant::now);
+static LAST_RPCS: LazyLock<LastRpcs> = LazyLock::new(LastRpcs::default);
 static PENDING_CALLS: Mutex<Vec<PendingCall>> = Mutex::new(Vec::new());
 
 /// Locked while a panic is printed, so that the test cannot pass meanwhile.
@@ -60,29 +63,33 @@ pub fn run_test<T: Termination>(path: &str, test: fn() -> T) {
         run_as_child(test);
     }
     let (_, name) = path.split_once("::").expect("a path has a crate");
-    let (status, has_passed) = run_child(name).expect("cannot start a process");
-    let seconds = TEST_TIME_LIMIT.as_secs();
-    let _ = match status.code() {
-        Some(PASSED_EXIT_CODE) => return,
-        Some(FAILED_EXIT_CODE) => Ok(()),
-        Some(TIMEOUT_EXIT_CODE) => writeln!(stdout(), "test took longer than {seconds} seconds"),
-        _ if has_passed => {
-            let _ = writeln!(
-                stdout(),
-                "warning: after the pass, the process ended ({status})"
-            );
-            return;
-        }
-        _ => writeln!(stdout(), "the test's process ended ({status})"),
-    };
-    // The cause has been printed, so panic without another message.
-    panic::resume_unwind(Box::new(()));
+    let runs = std::env::var("LAB_RUNS")
+        .ok()
+        .filter(|runs| !runs.is_empty());
+    let run_count = runs.map_or(1, |runs| runs.parse().expect("LAB_RUNS must be a number"));
+    for _ in 0..u64::max(run_count, 1) {
+        let (status, state) = run_child(name).expect("cannot start a process");
+        let seconds = TEST_TIME_LIMIT.as_secs();
+        let mut out = stdout();
+        let _ = match status.code() {
+            Some(PASSED_EXIT_CODE) => continue,
+            Some(FAILED_EXIT_CODE) => Ok(()),
+            Some(TIMEOUT_EXIT_CODE) => writeln!(out, "test took longer than {seconds} seconds"),
+            _ if state == PASSED_STATE => {
+                let _ = writeln!(out, "warning: after the pass, the process ended ({status})");
+                continue;
+            }
+            _ => writeln!(out, "the test's process ended ({status})"),
+        };
+        // This prints nothing more, but gives the message to `#[should_panic]`.
+        panic::resume_unwind(Box::new(state));
+    }
 }
 
 /// Starts this program again to run only the test `name`, and shows its output as it arrives.
 /// It avoids `println!`, whose output Rust's test runner would hold back. It returns how the
-/// process ended, and whether the test had passed by then.
-fn run_child(name: &str) -> io::Result<(ExitStatus, bool)> {
+/// process ended, and its last state.
+fn run_child(name: &str) -> io::Result<(ExitStatus, String)> {
     // Even with `--test-threads`, tests must not disturb each other's timing.
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _turn = ONE_AT_A_TIME.lock();
@@ -99,22 +106,19 @@ fn run_child(name: &str) -> io::Result<(ExitStatus, bool)> {
         .stdout(writer.try_clone()?)
         .stderr(writer)
         .spawn()?;
-    let mut has_passed = false;
+    let mut state = String::new();
     for line in BufReader::new(reader).split(b'\n') {
-        let mut line = String::from_utf8_lossy(&line?).into_owned() + "\n";
-        for marker in [PASSED_MARKER, RESUMED_MARKER] {
-            if line.ends_with(marker) {
-                line.truncate(line.len() - marker.len());
-                has_passed = marker == PASSED_MARKER;
-            }
-        }
-        if line != "running 1 test\n" {
-            let _ = stdout().write_all(line.as_bytes());
+        let line = String::from_utf8_lossy(&line?).into_owned();
+        if let Some((unfinished_line, new_state)) = line.split_once(STATE_MARKER) {
+            let _ = write!(stdout(), "{unfinished_line}");
+            state = new_state.replace('\r', "\n");
+        } else if line != "running 1 test" {
+            let _ = writeln!(stdout(), "{line}");
         }
     }
     // `wait` would close the child's input first, which tells it that the parent has died.
     let _input = child.stdin.take();
-    Ok((child.wait()?, has_passed))
+    Ok((child.wait()?, state))
 }
 
 /// Returns whether the unused part of a stack costs nothing, and keeps it out of core dumps.
@@ -131,9 +135,10 @@ fn run_as_child<T: Termination>(test: fn() -> T) -> ! {
     raft::util::install_unit_test_logger();
     // As in Go, decoding a value as the wrong type is an error.
     labgob::track_types(Default::default());
+    labrpc::set_observer(&*LAST_RPCS);
     exit_on_panic();
     thread::spawn(check_timeout);
-    if has_parent() {
+    if is_started_as("child") {
         // The parent keeps this process's input open for as long as it lives.
         thread::spawn(|| {
             let _ = io::copy(&mut io::stdin(), &mut io::sink());
@@ -156,15 +161,20 @@ fn exit_on_panic() {
     panic::set_hook(Box::new(move |info| {
         let has_passed = HAS_PASSED.lock();
         print_panic(info);
-        let task = labrpc::current_task().map(String::from);
-        if let Some(task) = &task {
-            eprintln!("note: that thread was running {task:?}");
+        let task = labrpc::current_task();
+        // Any client's thread may make one of the tests' checks, so its name would mislead.
+        let is_check = info
+            .location()
+            .is_some_and(|at| at.file().contains("tests"));
+        if let Some(task) = task.as_ref().filter(|t| !is_check || t.server().is_some()) {
+            eprintln!("note: that thread was running \"{task}\"");
         }
         if info.to_string().contains("failed to spawn thread") {
             eprintln!("{}", labrpc::thread_census());
         }
-        let is_in_kill = task.as_deref() == Some(KILL_TASK_NAME);
+        let is_in_kill = task == Some(KILL_TASK_NAME.into());
         if !*has_passed || is_in_kill || thread::current().id() == test_thread {
+            print_last_rpcs(state_line(&info.to_string()));
             exit(FAILED_EXIT_CODE);
         }
         warn("a thread panicked after the test had passed");
@@ -176,29 +186,58 @@ fn exit_on_panic() {
     }));
 }
 
-/// Returns false if the test was started directly, as in a debugger.
-fn has_parent() -> bool {
-    std::env::var_os(CHILD_VARIABLE).is_some_and(|value| value == "child")
+fn is_started_as(role: &str) -> bool {
+    std::env::var_os(CHILD_VARIABLE).is_some_and(|value| value == role)
+}
+
+/// Returns the line that tells the parent about `state`, if there is a parent.
+fn state_line(state: &str) -> String {
+    let line = format!("{STATE_MARKER}{}\n", state.replace('\n', "\r"));
+    if is_started_as("child") {
+        line
+    } else {
+        String::new()
+    }
+}
+
+/// Prints `heading` and the last RPCs. Waits only briefly, because a stuck thread may hold the lock
+/// on the output.
+fn print_last_rpcs(heading: String) {
+    let (done, is_done) = bounded(1);
+    let print = move || done.send(print!("{heading}{}", LAST_RPCS.describe()));
+    let _ = thread::Builder::new().spawn(print);
+    let _ = is_done.recv_timeout(Duration::from_secs(1));
 }
 
 /// Warns about stuck calls, and ends the test at its time limit. (Go's `checkTimeout` runs only
 /// when a test ends.) Other threads print, because a stuck thread may hold the lock on the output.
 fn check_timeout() {
-    while !time_left().is_zero() {
+    let mut has_warned = false;
+    while !time_left().is_zero() || is_started_as("debugger") {
         thread::sleep(Duration::from_millis(100));
         let is_stuck = |call: &mut PendingCall| call.start_time.elapsed() >= STUCK_CALL_TIME;
+        let mut warnings = String::new();
         for PendingCall { description, .. } in PENDING_CALLS.lock().extract_if(.., is_stuck) {
             let seconds = STUCK_CALL_TIME.as_secs();
-            let message = format!("{description} has not returned for {seconds} s");
-            let _ = thread::Builder::new().spawn(move || warn(&message));
+            warnings += &format!("warning: {description} has not returned for {seconds} s\n");
+        }
+        if !warnings.is_empty() && !std::mem::replace(&mut has_warned, true) {
+            print_last_rpcs(warnings);
+        } else if !warnings.is_empty() {
+            let _ = thread::Builder::new().spawn(move || print!("{warnings}"));
         }
     }
+    print_last_rpcs(String::new());
     exit(TIMEOUT_EXIT_CODE);
+}
+
+pub fn elapsed() -> Duration {
+    START_TIME.elapsed()
 }
 
 /// Returns how much of the test's time limit is left.
 pub fn time_left() -> Duration {
-    TEST_TIME_LIMIT.saturating_sub(START_TIME.elapsed())
+    TEST_TIME_LIMIT.saturating_sub(elapsed())
 }
 
 /// Prints the line that begins a test.
@@ -210,16 +249,16 @@ pub fn print_title(title: &str) {
 
 /// Withdraws any earlier pass, because the test goes on with another cluster or title.
 pub fn resume_test() {
-    if has_parent() {
-        print!("{RESUMED_MARKER}");
-    }
+    print!("{}", state_line("running"));
 }
 
 /// Prints the line that ends a test. From now on, a killed server cannot make the test fail.
 pub fn mark_passed(statistics: &str) {
     *HAS_PASSED.lock() = true;
-    let marker = if has_parent() { PASSED_MARKER } else { "" };
-    print!("  ... Passed --  {statistics}\n{marker}");
+    print!(
+        "  ... Passed --  {statistics}\n{}",
+        state_line(PASSED_STATE)
+    );
 }
 
 pub fn warn(message: &str) {
