@@ -2,31 +2,35 @@
 
 SHELL = bash
 BUILD_DIR = $(or $(CARGO_TARGET_DIR),target)
-.PHONY: help lab2 lab2a lab2b lab2c lab3a lab3b test handin
+.PHONY: help lab2 lab2a lab2b lab2c lab3 lab3a lab3b test debug handin
 
 help:
 	@echo "make lab2      Run the tests of Lab 2 (Raft). lab2a, lab2b and lab2c run one part."
-	@echo "make lab3a     Run the tests of Lab 3A (the key/value service)."
-	@echo "make lab3b     Run the tests of Lab 3B (snapshots)."
+	@echo "make lab3      Run the tests of Lab 3 (the service). lab3a and lab3b run one part."
 	@echo "make test      Run every test, including those of the provided crates."
+	@echo "make debug     Open TEST=name in gdb or lldb. See docs/debugging.md."
 	@echo "make handin    Pack lab3-handin.tar. For Lab 2, add LAB=2A, 2B, 2C or 2."
+	@echo
+	@echo "LAB_RUNS=N runs each test N times, or until it fails."
 
 lab2 lab2a lab2b lab2c: PACKAGE = raft
-lab3a lab3b: PACKAGE = kvraft
+lab3 lab3a lab3b: PACKAGE = kvraft
 TEST_FILE = $(PACKAGE)/tests/test_test.rs
 BUILD_TESTS = cargo test --package $(PACKAGE) --test test_test --no-run
+FIND_PROGRAM = $(BUILD_TESTS) --message-format=json 2>/dev/null | \
+  sed -n 's/.*"executable":"\([^"]*\)".*/\1/p'
 
-# `cargo test` runs tests in alphabetical order. To keep Go's order, this takes their names from
+# `cargo test` runs tests in alphabetical order. To keep Go's order, this sorts their names as in
 # the source, runs each test separately, and hides the summary of each run. With more than one
 # thread, Rust prints a test's name after its output.
-lab2 lab2a lab2b lab2c lab3a lab3b:
+lab2 lab2a lab2b lab2c lab3 lab3a lab3b:
 	$(BUILD_TESTS)
-	@set -o pipefail; passed=0; failed=0; \
-	program=$$($(BUILD_TESTS) --message-format=json 2>/dev/null | \
-	  sed -n 's/.*"executable":"\([^"]*\)".*/\1/p'); \
-	enabled=$$("$$program" --list | grep -vxFf <("$$program" --list --ignored)); \
-	for name in $$(sed -n 's/^fn \(test_.*_$(@:lab%=%)[abc]*\)().*/\1/p' $(TEST_FILE)); do \
-	  [[ $$enabled = *"$$name:"* ]] || { echo "test $$name ... ignored"; continue; }; \
+	@set -o pipefail; passed=0; failed=0; program=$$($(FIND_PROGRAM)); \
+	names=$$("$$program" --list | sed -n 's/\(_$(@:lab%=%)[abc]*\): test$$/\1/p'); \
+	ignored=$$("$$program" --list --ignored); \
+	for name in $$({ sed -n 's/^fn \(.*\)().*/\1/p' $(TEST_FILE); echo "$$names"; } | \
+	  grep -xF "$$names" | awk '!seen[$$0]++'); do \
+	  grep -qxF "$$name: test" <<<"$$ignored" && { echo "test $$name ... ignored"; continue; }; \
 	  if "$$program" --exact $$name --test-threads=2 | \
 	    grep --line-buffered -avxE " *|running 1 test|failures:|    $$name|test result: .*"; \
 	  then ((++passed)); else ((++failed)); fi; \
@@ -36,14 +40,36 @@ lab2 lab2a lab2b lab2c lab3a lab3b:
 test:
 	cargo test --workspace --no-fail-fast
 
+# Without optimization, a debugger can show every variable. It stops where the test ends or fails.
+FIND = $(shell command -v $(1))
+DEBUGGER = $(if $(call FIND,gdb),$(or $(call FIND,rust-gdb),gdb),$(call FIND,lldb))
+GDB_OPTIONS = -q -ex 'set print thread-events off' -ex 'set breakpoint pending on' \
+  -ex 'break exit' -x .gdb-stacks --args
+LLDB_OPTIONS = -o 'breakpoint set --name exit' -o 'command alias stacks thread backtrace all' --
+debug: PACKAGE = $(firstword $(subst /, ,$(shell grep -lwF 'fn $(TEST)' *raft/tests/test_test.rs)))
+debug: BUILD_TESTS += $(foreach crate,raft kvraft,$(foreach setting,opt-level=0 debug=true, \
+  --config profile.dev.package.$(crate).$(setting)))
+debug:
+	$(if $(and $(TEST),$(PACKAGE)),,$(error give the whole name of a test, as in: make debug TEST=test_basic_3a))
+	$(if $(DEBUGGER),,$(error install gdb or lldb first))
+	@$(BUILD_TESTS)
+	@echo "Type run. To see where each thread is, press Ctrl-C and type stacks."
+	@LAB_TEST_PROCESS=debugger RUST_MIN_STACK=536870912 \
+	  $(DEBUGGER) $(if $(findstring lldb,$(DEBUGGER)),$(LLDB_OPTIONS),$(GDB_OPTIONS)) \
+	  "$$($(FIND_PROGRAM))" --exact $(TEST) --include-ignored --nocapture
+
 PART = $(shell echo '$(or $(LAB),3)' | tr A-Z a-z)
 IS_LAB_2 = $(filter 2 2a 2b 2c,$(PART))
 ARCHIVE = lab$(or $(IS_LAB_2),3)-handin.tar
 SERVICE_FILES = server.rs client.rs common.rs
-SUBMITTED = raft/src/raft.rs $(if $(IS_LAB_2),,$(addprefix kvraft/src/,$(SERVICE_FILES)))
-PROVIDED = $(addprefix raft/src/,lib.rs part_2d.rs persister.rs util.rs) kvraft/src/lib.rs
+STUDENT_FILES = raft/src/raft.rs $(addprefix kvraft/src/,$(SERVICE_FILES))
+SUBMITTED = $(if $(IS_LAB_2),raft/src/raft.rs,$(STUDENT_FILES))
+# The handout's sources as they were handed out, and the folder in which to unpack them.
+GIVEN_ARCHIVE = .given.tar.gz
+GIVEN_DIR = $(BUILD_DIR)/given
 
 # `cargo build` lists the source files that it has compiled in a file whose name ends with `.d`.
+# If a provided file has changed, the submission is compiled with the original, as in the grader.
 handin: PACKAGE = $(if $(IS_LAB_2),raft,kvraft)
 handin:
 	$(if $(filter 2 2a 2b 2c 3 3a 3b,$(PART)),,$(error \
@@ -51,12 +77,29 @@ handin:
 	$(BUILD_TESTS)
 	@CARGO_BUILD_DEP_INFO_BASEDIR=. cargo build -q -p $(PACKAGE) --target-dir "$(BUILD_DIR)"
 	@others=$$(tr ' ' '\n' <"$(BUILD_DIR)/debug/lib$(PACKAGE).d" | grep -E '^(kv)?raft/' | \
-	  grep -vxF $(addprefix -e ,$(SUBMITTED) $(PROVIDED))); \
+	  grep -vxF "$$(tar -tzf $(GIVEN_ARCHIVE))"); \
 	if [ -n "$$others" ]; then { \
 	  echo "make handin: a submission has only $(notdir $(SUBMITTED)), but needs:"; \
 	  printf '  %s\n' $$others; \
 	  echo 'help: replace `mod NAME;` with `mod NAME { ... }`, with the text of its file inside'; \
+	  echo 'help: lib.rs is not submitted, so move a module from there to raft.rs or common.rs,'; \
+	  echo '  as `pub mod NAME { ... }`. Its path is then `crate::raft::NAME` or `crate::common::NAME`.'; \
 	} >&2; exit 1; fi
+	@mkdir -p "$(GIVEN_DIR)" && tar -xzf $(GIVEN_ARCHIVE) -C "$(GIVEN_DIR)"
+	@changed=$$(tar -tzf $(GIVEN_ARCHIVE) | grep -vxF $(addprefix -e ,$(STUDENT_FILES) Cargo.lock) | \
+	  while read -r file; do \
+	    diff --strip-trailing-cr "$$file" "$(GIVEN_DIR)/$$file" &>/dev/null || echo "$$file"; \
+	  done); \
+	[ -z "$$changed" ] || { \
+	  echo "warning: you changed these files, but the grader uses the originals:"; \
+	  printf '  %s\n' $$changed; \
+	  for file in $(SUBMITTED); do cp $$file "$(GIVEN_DIR)/$$file" || exit; done; \
+	  (cd "$(GIVEN_DIR)" && touch $(STUDENT_FILES) && \
+	    cargo check -q -p $(PACKAGE) --test test_test --target-dir target) || { \
+	    echo "make handin: your submission does not compile with the originals, in $(GIVEN_DIR)"; \
+	    echo "help: move your additions into $(notdir $(SUBMITTED)), and use no other crates"; \
+	    exit 1; }; \
+	} >&2
 	COPYFILE_DISABLE=1 tar -chf $(ARCHIVE) -C raft/src raft.rs \
 	  $(if $(IS_LAB_2),,-C ../../kvraft/src $(SERVICE_FILES))
 	@echo "Upload $(ARCHIVE)."

@@ -10,7 +10,7 @@ handout=$1
 TEST_FILE_MARK="// Only the full handout has the rest of this file."
 
 git ls-files course/minimal | while IFS= read -r source; do
-  # The manifests end with .in, or cargo would find two packages of each name in the repository.
+  # Files that would mean something to cargo or git in the repository end with .in.
   path=$handout/${source#course/minimal/}
   mkdir -p "$(dirname "$path")"
   cp "$source" "${path%.in}"
@@ -25,6 +25,10 @@ for path in "$handout"/*/tests/test_test.rs; do
   text=$(sed "\\|^$TEST_FILE_MARK|,\$d" "$path")
   printf '%s\n' "$text" >"$path"
 done
+
+# The starter code says how to turn on the tests of 2D, which this handout lacks.
+text=$(sed '/^\/\/ When you start 2D/,/^$/d' "$handout/raft/src/raft.rs")
+printf '%s\n' "$text" >"$handout/raft/src/raft.rs"
 
 for path in "$handout"/docs/*.md; do
   text=$(awk -v page="${path#"$handout"/}" -f course/starter/omit-full-passages.awk "$path")

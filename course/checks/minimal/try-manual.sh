@@ -31,9 +31,11 @@ list_commands() {
 
 try_command() {
   case $1 in
-    # Only the full handout reads these variables, and the minimal one would ignore them.
+    # Only the full handout reads the other variables, and the minimal one would ignore them.
+    LAB_RUNS=*) try_command "${1#* }" ;;
     *LAB_*) false ;;
-    "make lab"*) bash -c "$1 --dry-run" ;;
+    *" >"*) try_command "${1%% >*}" ;;
+    "make lab"* | "make debug "*) bash -c "$1 --dry-run" ;;
     *"cargo test"*" -- "*) bash -c "${1% --list} --list" | grep ': test$' ;;
     *"cargo test"*) bash -c "$1 -- --list" | grep ': test$' ;;
     *) bash -c "$1" ;;

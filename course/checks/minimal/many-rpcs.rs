@@ -1,0 +1,37 @@
+// debugging.check appends this test to the minimal handout's kvraft/tests/test_test.rs. Five
+// servers answer five methods each, with long messages that differ from server to server.
+
+#[derive(Default, serde::Serialize, serde::Deserialize)]
+struct LongMessage {
+    entries: Vec<(u64, String)>,
+    value: String,
+    last_field: i64,
+}
+
+#[test]
+fn fails_after_many_rpcs() {
+    let net = labrpc::Network::new();
+    let methods = ["A", "B", "C", "D", "E"];
+    for me in 0..5 {
+        let mut service = labrpc::Service::new("Echo");
+        for method in methods {
+            let echo = |_: &(), args: &LongMessage, reply: &mut i64| *reply = args.last_field;
+            service = service.method(method, &Arc::new(()), echo);
+        }
+        let mut server = labrpc::Server::new();
+        server.add_service(service);
+        net.add_server(me, server);
+        let end = net.make_end(me);
+        net.connect(me, me);
+        net.enable(me, true);
+        let args = LongMessage {
+            entries: vec![(1, "x".to_string()); 2000],
+            value: "é".repeat(5000),
+            last_field: -1 - me,
+        };
+        for method in methods {
+            assert!(end.call(&format!("Echo.{method}"), &args, &mut 0_i64));
+        }
+    }
+    panic!("on purpose");
+}
