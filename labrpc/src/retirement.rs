@@ -38,8 +38,8 @@ const BURST_WINDOW: Duration = Duration::from_secs(2);
 
 static ARE_CALLS_SUSPENDED: AtomicBool = AtomicBool::new(false);
 
-/// Keeps all calls through retired endpoints from ever completing. The harness calls this when it
-/// suspends the threads of crashed servers, so that their retry loops and closures stop too.
+/// Keeps all calls through retired endpoints from ever completing. The full handout calls this when
+/// it suspends the threads of crashed servers, so that their retry loops and closures stop too.
 #[doc(hidden)]
 pub fn suspend_retired_calls() {
     ARE_CALLS_SUSPENDED.store(true, Ordering::Relaxed);

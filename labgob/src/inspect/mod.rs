@@ -1,4 +1,4 @@
-//! Lets failure reports look at encoded values. The Go lab has no equivalent.
+//! Lets a failed test show encoded values. The Go lab has no equivalent.
 
 pub(crate) mod describe;
 pub(crate) mod listener;

@@ -1,7 +1,7 @@
 //! Process-wide hooks that are notified of each value that is encoded or decoded.
 //!
-//! One is for any program or test. The test harness has another, with which it sees the commands
-//! and snapshots that a key/value server applies, and lets the simulator switch threads.
+//! One is for any program or test. The full handout's harness has another, with which it sees the
+//! commands and snapshots that a key/value server applies, and lets its simulator switch threads.
 
 use crate::inspect::describe::Describer;
 use std::cell::Cell;
@@ -52,8 +52,8 @@ pub fn observed_describer() -> Option<Describer> {
 /// Passes a conversion to the observers, if there are any. Only a value that is about to be decoded
 /// has a `describer`.
 ///
-/// This must not be inlined. In a crate that is instrumented for the simulator, reading the
-/// observer would become a preemption point.
+/// This must not be inlined. The full handout's simulator could otherwise switch threads where a
+/// solution reads the observer.
 #[inline(never)]
 #[track_caller]
 pub(crate) fn notify_observer(

@@ -32,7 +32,7 @@ pub struct TrackingOptions {
     /// Whether to check the values that the code at this location decodes. By default, all are
     /// checked. A value is also checked if the location is unknown, as in `.map(labgob::decode)`.
     pub is_checked: fn(&Location<'_>) -> bool,
-    /// Runs the bookkeeping. The test harness uses this to keep it out of a simulation.
+    /// Runs the bookkeeping. The full handout uses this to hide it from its simulator.
     pub run: fn(&mut dyn FnMut()),
 }
 

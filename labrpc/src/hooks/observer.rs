@@ -1,5 +1,5 @@
-//! A process-wide hook that is notified of each stage of each RPC. The test harness uses it to
-//! record RPCs for failure reports.
+//! A process-wide hook that is notified of each stage of each RPC. The tests use it to record
+//! RPCs, which they show after a failure.
 
 use std::sync::OnceLock;
 

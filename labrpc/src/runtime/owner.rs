@@ -1,4 +1,4 @@
-//! Lets the test harness assign a task to a server if the task's name does not.
+//! Lets the full handout's tests assign a task to a server if the task's name does not.
 
 use super::task_name::TaskName;
 use std::panic::Location;
@@ -19,8 +19,8 @@ pub fn set_owner_finder(finder: OwnerFinder) {
 
 /// Adds the server to the name of a task that the current thread starts, if the name lacks it.
 ///
-/// This must not be inlined. In a crate that is instrumented for the simulator, reading the finder
-/// would become a preemption point.
+/// This must not be inlined. The full handout's simulator could otherwise switch threads where a
+/// solution reads the finder.
 #[inline(never)]
 pub(super) fn with_owner(name: TaskName, caller: &Location<'_>) -> TaskName {
     let TaskName::Other(purpose) = name else {

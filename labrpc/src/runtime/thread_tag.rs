@@ -1,12 +1,12 @@
 //! Passes a thread's tag on to the tasks that it starts.
 //!
-//! The simulator gives each thread a tag, which is a number that new threads inherit. A test uses
+//! The full handout gives each thread a tag, a number that new threads inherit. Its tests use
 //! it to tell a solution's code from its own. Pool threads are reused, so each task has to carry
 //! its tag, and so does the closure of a `go_to`.
 
 use std::sync::OnceLock;
 
-/// The tag of an idle pool thread, and of every thread outside a simulation.
+/// The tag of an idle pool thread, and of every thread if tags are not in use.
 pub(super) const UNTAGGED: usize = 0;
 
 /// The tag of a network's timer thread, which runs no code of the test.
@@ -29,8 +29,8 @@ pub fn set_thread_tag_functions(get: fn() -> usize, set: fn(usize)) {
 
 /// Returns the current thread's tag.
 ///
-/// This must not be inlined. In a crate that is instrumented for the simulator, reading the
-/// functions would become a preemption point.
+/// This must not be inlined. The full handout's simulator could otherwise switch threads where a
+/// solution reads the functions.
 #[inline(never)]
 pub(crate) fn current() -> usize {
     match TAG_FUNCTIONS.get() {

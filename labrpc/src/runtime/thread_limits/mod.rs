@@ -1,7 +1,7 @@
 //! Diagnostics for a machine that has run out of threads or CPU time. They have nothing to do with
 //! RPCs, so you can skip this module.
 //!
-//! The thread pool uses them to explain why it cannot start a thread. The harness and the grader
+//! The thread pool uses them to explain why it cannot start a thread. The full handout's tools
 //! use them to avoid blaming a submission for an overloaded machine.
 
 mod cgroup;
