@@ -68,8 +68,8 @@ fn check_link(page: &str, link: &str) -> Result<(), &'static str> {
 fn every_link_points_to_an_existing_file_and_heading() {
     let mut link_count = 0;
     let mut problems = Vec::new();
-    // The check minimal/manual follows the links of that README in its handout.
-    for page in tracked_files(&["*.md", ":!course/minimal/README.md"]) {
+    // The check manual/minimal follows the links of those pages in their handout.
+    for page in tracked_files(&["*.md", ":!course/minimal"]) {
         for link in relative_links(&read_file(&page)) {
             link_count += 1;
             if let Err(reason) = check_link(&page, &link) {
