@@ -26,10 +26,6 @@ for path in "$handout"/*/tests/test_test.rs; do
   printf '%s\n' "$text" >"$path"
 done
 
-# The starter code says how to turn on the tests of 2D, which this handout lacks.
-text=$(sed '/^\/\/ When you start 2D/,/^$/d' "$handout/raft/src/raft.rs")
-printf '%s\n' "$text" >"$handout/raft/src/raft.rs"
-
 for path in "$handout"/docs/*.md; do
   text=$(awk -v page="${path#"$handout"/}" -f course/starter/omit-full-passages.awk "$path")
   printf '%s\n' "$text" >"$path"

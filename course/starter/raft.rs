@@ -296,7 +296,7 @@ impl Raft {
 
 // Snapshots.
 
-// When you start 2D, uncomment the next line to turn on its tests.
+// Only the full handout has tests for 2D. There, uncomment the next line to turn them on.
 // crate::enable_2d_tests!();
 
 // Your code here (2D or 3B): the InstallSnapshot RPC. See Figure 13.
