@@ -204,8 +204,10 @@ fn state_line(state: &str) -> String {
 /// on the output.
 fn print_last_rpcs(heading: String) {
     let (done, is_done) = bounded(1);
-    let print = move || done.send(print!("{heading}{}", LAST_RPCS.describe()));
-    let _ = thread::Builder::new().spawn(print);
+    let _ = thread::Builder::new().spawn(move || {
+        print!("{heading}{}", LAST_RPCS.describe());
+        done.send(())
+    });
     let _ = is_done.recv_timeout(Duration::from_secs(1));
 }
 
