@@ -1,9 +1,7 @@
 //! The recording of the one test that this process runs. Each part has its own lock.
 
-use crate::call_sites::CALL_SITES;
 use crate::clock::{STOPPED_AT, elapsed, unique_timestamp};
 use crate::cluster_events::ClusterEvents;
-use crate::hooks::debug_log::LOG;
 use crate::operations::Operations;
 use crate::rpcs::RecordedRpcs;
 use std::cell::{Cell, RefCell};
@@ -32,9 +30,9 @@ struct FrozenState {
 }
 
 static TITLE: Mutex<String> = Mutex::new(String::new());
-static OPERATIONS: Mutex<Operations> = Mutex::new(Operations::new());
-static CLUSTER_EVENTS: Mutex<ClusterEvents> = Mutex::new(ClusterEvents::new());
-static RPCS: Mutex<RecordedRpcs> = Mutex::new(RecordedRpcs::new());
+pub(crate) static OPERATIONS: Mutex<Operations> = Mutex::new(Operations::new());
+pub(crate) static CLUSTER_EVENTS: Mutex<ClusterEvents> = Mutex::new(ClusterEvents::new());
+pub(crate) static RPCS: Mutex<RecordedRpcs> = Mutex::new(RecordedRpcs::new());
 static COPY_OF_RPCS: Mutex<RecordedRpcs> = Mutex::new(RecordedRpcs::new());
 
 /// A test's title, and the details that the test provided about its failure.
@@ -106,19 +104,6 @@ pub fn freeze() {
         operations,
         events: Mutex::new(events.clone()),
     }))));
-}
-
-/// Returns whether the recording stays locked, as it does if a thread overflowed its stack in it.
-#[doc(hidden)]
-pub fn is_stuck() -> bool {
-    (0..200).all(|_| {
-        std::thread::sleep(Duration::from_millis(1));
-        RPCS.try_lock().is_err()
-            || OPERATIONS.try_lock().is_err()
-            || CLUSTER_EVENTS.try_lock().is_err()
-            || CALL_SITES.try_lock().is_err()
-            || LOG.try_lock().is_err()
-    })
 }
 
 /// Starts recording the events that a failure report needs. Until this is called, only the last few

@@ -1,18 +1,15 @@
-//! The functions that a test calls to report its title, warnings, measurements and success.
+//! The functions that a test calls to report its title, warnings and measurements.
 
-use super::output::{limit_late_output, unlimit_output, write_stdout};
-use super::{current_thread, finish, ipc, lock_ignoring_poison, watchdog};
+use super::output::{unlimit_output, write_stdout};
+use super::{current_thread, ipc, lock_ignoring_poison};
 use crate::protocol::{ChildMessage, RunRequest, format_warning};
 use crate::terminal::wrap_message;
 use lines::PassedLine;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 /// The test's "Passed" line, which is set once the test has passed all of its checks.
 static PASSED_LINE: Mutex<Option<PassedLine>> = Mutex::new(None);
-
-pub(super) static HAD_FINAL_PASS: AtomicBool = AtomicBool::new(false);
 
 /// Records the test's title and prints it as the Go lab does: "Test: one client (3A) ...".
 pub fn begin_test(title: &str) {
@@ -27,24 +24,7 @@ pub fn begin_test(title: &str) {
     });
 }
 
-/// Declares that the test has passed its checks. `line` is printed after the test function returns.
-///
-/// The pass is then final, so a background thread can cause only a warning, even if it ends the
-/// process. The exception is a test with [`LeakPolicy::Fail`](crate::LeakPolicy::Fail). Only the
-/// start of any further output is shown.
-pub fn mark_passed(line: PassedLine) {
-    sim::unsimulated(|| {
-        watchdog::poll_stack_overflow();
-        *passed_line() = Some(line);
-        if watchdog::is_pass_final() {
-            HAD_FINAL_PASS.store(true, Ordering::SeqCst);
-            finish::send_provisional_pass();
-        }
-        limit_late_output();
-    });
-}
-
-/// Undoes any [`mark_passed`], because the test goes on with another cluster or title.
+/// Undoes any [`mark_passed`](crate::mark_passed), because the test goes on with another cluster or title.
 #[doc(hidden)]
 pub fn resume_test() {
     sim::unsimulated(|| {
@@ -56,7 +36,7 @@ pub fn resume_test() {
     });
 }
 
-/// Locks and returns the line that was given to [`mark_passed`].
+/// Locks and returns the line that was given to [`mark_passed`](crate::mark_passed).
 pub(super) fn passed_line() -> MutexGuard<'static, Option<PassedLine>> {
     lock_ignoring_poison(&PASSED_LINE)
 }
