@@ -4,7 +4,7 @@
 //! it runs, such as a panic, a deadlock or a lack of time, the pass stands.
 
 use super::finish::{self, FailureReporter};
-use super::{lock_ignoring_poison, spawn, test_api};
+use super::{ipc, lock_ignoring_poison, spawn, test_api};
 use report::Failure;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -19,7 +19,8 @@ static FINAL_CHECK: Mutex<Option<FinalCheck>> = Mutex::new(None);
 /// If the test [is graded](crate::is_graded), makes `check` run after the test has returned and
 /// passed. The test then fails if `check` returns an error, and for no other reason.
 pub fn set_final_check(check: impl FnOnce() -> Result<(), String> + Send + 'static) {
-    if test_api::is_graded() {
+    let is_skipped = ipc::request().is_some_and(|request| request.options.skips_final_check);
+    if test_api::is_graded() && !is_skipped {
         *lock_ignoring_poison(&FINAL_CHECK) = Some(Box::new(check));
     }
 }

@@ -95,6 +95,18 @@ pub fn run_test_with_failover(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])
     run_with_options(run, options, on_output)
 }
 
+/// Like [`run_test_with_details`], but the test has no [final check](crate::set_final_check).
+pub fn run_test_without_final_check(
+    run: TestRun<'_>,
+    on_output: &mut dyn FnMut(&[u8]),
+) -> FinishedTest {
+    let options = TestOptions {
+        skips_final_check: true,
+        ..TestOptions::default()
+    };
+    run_with_options(run, options, on_output)
+}
+
 /// Runs a test. Those of the `options` that follow from `run` are replaced.
 fn run_with_options(
     run: TestRun<'_>,
