@@ -17,6 +17,8 @@ pub(crate) struct Item {
     pub(crate) test_attributes: Vec<Range<usize>>,
     pub(crate) is_simulated: bool,
     pub(crate) is_ignored: bool,
+    /// Whether any attribute has the word `ignore`, as a `cfg_attr` can.
+    pub(crate) mentions_ignore: bool,
 }
 
 /// Returns the items in `source`, including those in modules and macros. Returns `None` if it has
@@ -81,6 +83,7 @@ impl Item {
             self.test_attributes.push(range);
         }
         self.is_simulated |= is_simulated;
+        self.mentions_ignore |= text.contains("ignore");
         self.is_ignored |= text == "ignore" || text.starts_with("ignore=");
     }
 }

@@ -243,6 +243,10 @@ impl HiddenTests {
             if test.is_some_and(|test| part.includes(test.lab_part())) && !item.is_ignored {
                 continue;
             }
+            // A macro's body may add `#[ignore]` to a graded test. Only `#[test]` detects that.
+            if function.is_none() && item.mentions_ignore {
+                continue;
+            }
             let is_unused = function.is_some_and(|name| self.count_mentions(name) == 1);
             let attribute = if is_unused {
                 "#[cfg(any())]"
