@@ -52,7 +52,7 @@ impl PlannedRun {
     /// Returns how much time to reserve for this run, so that earlier runs cannot use it up.
     pub fn reserved_time(&self, test: &GradedTest) -> Duration {
         if self.is_real_time() {
-            time_budget::time_reserved_for_real_time_run(test.seconds)
+            time_budget::time_reserved_for_real_time_run(test)
         } else if self.purpose == RunPurpose::Confirming {
             time_budget::time_reserved_for_confirming_seeds(self.seeds)
         } else {

@@ -1,13 +1,17 @@
 //! Divides the available time among the runs, so that a test that hangs cannot starve later tests.
 //!
 //! Each planned run has a *reserve*, which is the time set aside for it. A run may use all the time
-//! that is not reserved for the runs after it.
+//! that is not reserved for the runs after it. In real time, the reserve is enough for the slowest
+//! correct design. Whether the options fit the deadline is decided from the typical times instead.
 
 use lab::GradedTest;
 use std::time::Duration;
 
 /// The time limit for grading if `--deadline` is not given. Autolab stops every job after 900 s.
 pub const DEFAULT_DEADLINE: Duration = Duration::from_secs(870);
+
+/// Lines with a test's function, and the seconds that it takes with the slowest correct design.
+const SLOWEST_TIMES: &str = include_str!("slowest-times.txt");
 
 /// The maximum time that the hunt spends shrinking a failing trial.
 pub const MAX_SHRINK_TIME: Duration = Duration::from_secs(30);
@@ -80,10 +84,25 @@ pub fn time_reserved_for_deciding_seeds(seeds: u32) -> Duration {
     (TIME_RESERVED_PER_SEED * seeds).max(MIN_TIME_RESERVED_PER_SIMULATED_TEST)
 }
 
-/// Returns the time to reserve for one run in real time of a test that usually takes
-/// `typical_seconds`. It includes a margin for slow machines.
-pub fn time_reserved_for_real_time_run(typical_seconds: f64) -> Duration {
-    Duration::from_secs_f64(3.0 + 1.25 * typical_seconds)
+/// Returns how many seconds `test` takes with the slowest correct design. For a test that was not
+/// measured, such as a hidden one, this is its typical duration.
+pub fn slowest_seconds(test: &GradedTest) -> f64 {
+    let mut rows = SLOWEST_TIMES
+        .lines()
+        .filter_map(|line| line.split_once(' '));
+    let row = rows.find(|(function, _)| *function == test.function);
+    let measured = row.and_then(|(_, seconds)| seconds.parse().ok());
+    test.seconds.max(measured.unwrap_or(0.0))
+}
+
+/// Returns the time to reserve for one run of `test` in real time.
+pub fn time_reserved_for_real_time_run(test: &GradedTest) -> Duration {
+    with_margin(slowest_seconds(test)).min(max_run_time(test))
+}
+
+/// Adds a margin for slow machines to the `seconds` that a run takes in real time.
+pub fn with_margin(seconds: f64) -> Duration {
+    Duration::from_secs_f64(3.0 + 1.25 * seconds)
 }
 
 /// Returns the time to reserve for the hunt, including shrinking, or zero if there is no hunt.
@@ -136,7 +155,7 @@ fn time_left_after_real_time_runs(
 /// Returns the time to reserve for one run of each test in real time.
 fn time_reserved_for_each_test(typical_seconds: &[f64]) -> Duration {
     let seconds = typical_seconds.iter().copied();
-    seconds.map(time_reserved_for_real_time_run).sum()
+    seconds.map(with_margin).sum()
 }
 
 #[cfg(test)]
@@ -153,7 +172,7 @@ mod tests {
     /// typical time.
     fn timeouts_for_lab_3a(total_seconds: f64, hanging_tests: usize) -> Vec<Duration> {
         let tests = LabPart::Lab3A.tests();
-        let reserve = |test: &GradedTest| time_reserved_for_real_time_run(test.seconds);
+        let reserve = time_reserved_for_real_time_run;
         let mut time_left = seconds(total_seconds);
         let mut timeouts = Vec::new();
         for (i, test) in tests.iter().enumerate() {
@@ -181,14 +200,25 @@ mod tests {
     fn hanging_tests_leave_later_tests_their_reserve() {
         // In the last case, 130 s is too short for all tests, so each gets a part of its reserve.
         for (total_seconds, hanging_tests, min_fraction) in
-            [(800.0, 15, 1.0), (400.0, 3, 1.0), (130.0, 15, 0.2)]
+            [(800.0, 15, 1.0), (450.0, 3, 1.0), (130.0, 15, 0.2)]
         {
             let timeouts = timeouts_for_lab_3a(total_seconds, hanging_tests);
             for (test, timeout) in LabPart::Lab3A.tests().iter().zip(timeouts) {
-                let minimum = time_reserved_for_real_time_run(test.seconds).mul_f64(min_fraction);
+                let minimum = time_reserved_for_real_time_run(test).mul_f64(min_fraction);
                 assert!(timeout >= minimum, "{}: {timeout:?}", test.problem);
             }
         }
+    }
+
+    #[test]
+    fn the_slowest_correct_design_fits_the_deadline_in_every_part() {
+        for part in [LabPart::Lab2, LabPart::Lab2D, LabPart::Lab3] {
+            let reserves = part.tests().iter().map(time_reserved_for_real_time_run);
+            let total: Duration = reserves.sum();
+            assert!(total + TIME_RESERVED_FOR_BUILD < DEFAULT_DEADLINE, "{part}");
+        }
+        let snapshot_size = &LabPart::Lab3B.tests()[1];
+        assert!(time_reserved_for_real_time_run(snapshot_size) > snapshot_size.limit);
     }
 
     #[test]
@@ -215,10 +245,7 @@ mod tests {
             .flat_map(LabPart::tests)
         {
             if test.is_long {
-                assert!(
-                    time_reserved_for_real_time_run(test.seconds)
-                        < seed_timeout(test, seconds(500.0))
-                );
+                assert!(time_reserved_for_real_time_run(test) < seed_timeout(test, seconds(500.0)));
             }
             assert_eq!(seed_timeout(test, seconds(10.0)), seconds(10.0));
         }

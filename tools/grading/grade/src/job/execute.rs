@@ -123,13 +123,13 @@ impl GradingJob {
         }
     }
 
-    /// Checks whether the real-time runs in `queue` fit in the time that is left. If they may not,
-    /// returns a phrase that gives the time needed and the time left.
+    /// Checks whether a typical solution's real-time runs in `queue` fit in the time that is left.
+    /// If they may not, returns a phrase that gives the time needed and the time left.
     fn describe_time_shortage(&self, queue: &VecDeque<PlannedRun>) -> Option<String> {
         let needed: Duration = queue
             .iter()
             .filter(|run| run.is_real_time() && self.is_run_needed(run))
-            .map(|run| self.reserved_time_for(run))
+            .map(|run| time_budget::with_margin(self.test_for_run(run).seconds))
             .sum();
         let time_left = self.time_left();
         (needed > time_left).then(|| {
@@ -367,6 +367,12 @@ fn run_in_real_time(
             print_line(&format!("passed in {seconds:.1} s"));
             print_notes_of_passed_run(&pass);
             return Ok(RunResult::Passed(pass));
+        }
+        Err(TestFailure::Hung(_)) if timeout.as_secs_f64() < time_budget::slowest_seconds(test) => {
+            print_line("stopped, because there is not enough time");
+            return Ok(RunResult::Inconclusive(Inconclusive::OutOfTime {
+                seeds_passed: 0,
+            }));
         }
         Err(failure) => failure,
     };
