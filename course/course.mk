@@ -6,7 +6,8 @@ help-course: help-students
 	@echo "For instructors (see course/README.md)"
 	@echo "  make lab3.tar          Build the student handout. Use lab2.tar if you assign Lab 2."
 	@echo "                         WITH_RAFT=1 includes a working Raft, also in make assessment."
-	@echo "                         MINIMAL=1 leaves out the tools, also in make assessment."
+	@echo "                         MINIMAL=1 leaves out the tools. Then also pass it to make grade,"
+	@echo "                         assessment, gradescope and open."
 	@echo "  make assessment        Build lab3-assessment.tar for Autolab. LAB selects the part."
 	@echo "  make gradescope        Build lab3-gradescope.zip for Gradescope. LAB selects the part."
 	@echo "  make open HANDIN=FILE  Turn a submission into a workspace. LAB selects the part, and"
@@ -49,7 +50,6 @@ FORMATTED = --all
 DOCUMENTED = --workspace
 doc: export RUSTDOCFLAGS = -D warnings
 
-MINIMAL_OPTION = $(if $(call IS_ON,MINIMAL), --minimal)
 PACK_HANDOUT = course/starter/pack$(if $(call IS_ON,WITH_RAFT), --with-raft)$(MINIMAL_OPTION)
 
 lab2.tar lab3.tar:
@@ -95,7 +95,7 @@ open:
 	$(call BUILD_TOOL,open-submission,60)
 	@$(EXPAND_HOME); \
 	$(QUIET_CARGO) run --package open-submission -- --part $(call QUERY_LAB,part) \
-	  $(if $(call IS_ON,WITH_RAFT),--with-raft) \
+	  $(if $(call IS_ON,WITH_RAFT),--with-raft)$(MINIMAL_OPTION) \
 	  $${OPENED_FOLDER:+"--solution-folder=$$OPENED_FOLDER"} -- "$$OPENED_HANDIN"
 
 gradescope-check:

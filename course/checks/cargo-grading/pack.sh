@@ -40,6 +40,10 @@ for change; do
       edit server.rs 's/^    fn get(&self, args: &GetArgs.*/& if self.rf.get_state().1 {\
         reply.value = self.state.lock().store.apply(Op::Get(args.clone())); return; }/'
       ;;
+    with-a-static) echo 'pub static COUNT: u8 = 0;' >>"$files/raft.rs" ;;
+    with-a-warning) echo 'fn never_called() {}' >>"$files/raft.rs" ;;
+    # This is the exit code of a test that has passed in the minimal handout.
+    exits) edit raft.rs 's/^    pub fn get_state.*/& if true { std::process::exit(24); }/' ;;
     with-a-module) printf 'mod a { // file raft/src/raft/a.rs\n} // end of file a.rs\n' >>"$files/raft.rs" ;;
     # This happens at the start of the tests with one key or one partition.
     prints-100-mb)

@@ -84,6 +84,9 @@ pub struct Arguments {
     /// one earns more.
     #[arg(long, value_name = "RULE", value_enum)]
     pub attempt: Option<AttemptRule>,
+    /// Students had the minimal handout. This is the same as --minimal after `--`.
+    #[arg(long)]
+    pub minimal: bool,
     /// Reset a remembered setting, such as late-rule or hidden, to its default. Can be repeated.
     #[arg(long, value_name = "SETTING", value_parser = setting_names())]
     #[arg(hide_possible_values = true)]

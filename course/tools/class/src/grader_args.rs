@@ -20,7 +20,8 @@ const DEPENDENT_OPTIONS: [(&str, &str); 4] = [
 const ALTERNATIVE_OPTIONS: [&str; 2] = ["broken", "broken-of-full-marks"];
 
 const SCORING_OPTIONS: &str = "part tests points extra all-extra hidden hidden-points broken \
-                               broken-of-full-marks hunt hunt-points require-bonus solution-folder";
+                               broken-of-full-marks hunt hunt-points require-bonus solution-folder \
+                               minimal";
 
 /// The options of `grade handin` that the instructor gave. Their values are not validated.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]

@@ -40,6 +40,10 @@ impl Settings {
             self.forget(name);
         }
         self.grader.update(&GraderArgs::parse(&arguments.options)?);
+        if arguments.minimal {
+            self.grader
+                .update(&GraderArgs::parse(&["--minimal".into()])?);
+        }
         if let Some(roster) = &arguments.roster {
             self.roster = Some(path::absolute(roster)?);
         }

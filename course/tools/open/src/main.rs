@@ -2,6 +2,7 @@
 //!
 //! That code will run outside the sandbox, so it must first pass the grader's checks for forbidden
 //! code. Compiling it runs none of it, because a submission has no build script or proc macro.
+//! The minimal handout has no rules, so with `--minimal` forbidden code only causes a warning.
 #![forbid(unsafe_code)]
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -9,6 +10,7 @@ use clap::Parser;
 use grade::{RejectionKind, replace_control_chars};
 use handin::Solution;
 use lab::LabPart;
+use rules::Violation;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -22,6 +24,9 @@ const RUSTC_WRAPPER: &str = "tools/grading/grade/src/build/rustc-submission.sh";
 
 const COMPILE_ERROR_WARNING: &str =
     "warning: the submission does not compile, so its macros may not have been checked";
+
+const EXCUSED_VIOLATION_WARNING: &str = "\
+warning: read this code before you run it without a sandbox, because the full handout forbids it";
 
 const SAME_RAFT_NOTE: &str = "\
 The submission already uses the provided Raft, so no second workspace is needed.
@@ -40,7 +45,7 @@ struct Cli {
     /// Replace the student's Raft with the provided one
     #[arg(long)]
     with_raft: bool,
-    /// Only the options that choose among a submission's files have an effect.
+    /// Only --minimal and the options that choose among a submission's files have an effect.
     #[command(flatten)]
     grading: grade::Options,
 }
@@ -55,12 +60,14 @@ fn main() -> ExitCode {
 
 fn open(cli: &Cli) -> Result<()> {
     let part = cli.grading.lab_part();
+    let is_minimal = cli.grading.is_minimal();
     ensure!(
         !cli.with_raft || part == LabPart::Lab3A,
         "WITH_RAFT=1 works only for 3A, because the other parts test the student's own Raft."
     );
+    cli.grading.validate_minimal()?;
     let mut solution = read_solution(cli)?;
-    reject_violations(solution.violations())?;
+    report_violations(cli, solution.violations())?;
 
     let provide_raft = || run(&mut Command::new("course/starter/provided-raft"));
     let provided_raft = cli.with_raft.then(provide_raft).transpose()?;
@@ -71,13 +78,13 @@ fn open(cli: &Cli) -> Result<()> {
     }
 
     let mut workspace = create_workspace(cli)?;
-    let own_errors = build(&solution, workspace.path())?;
+    let own_errors = build(cli, &solution, workspace.path())?;
     let mut errors = own_errors.clone();
     if let Some(provided_raft) = provided_raft {
         let (file, text) = &mut solution.files[0];
         *text = provided_raft;
         grade::force_remove_dir(&workspace.path().join(file.path).with_extension(""));
-        errors = build(&solution, workspace.path())?;
+        errors = build(cli, &solution, workspace.path())?;
     }
     workspace.disable_cleanup(true);
     let name = workspace.path().file_name().unwrap_or_default();
@@ -87,7 +94,8 @@ fn open(cli: &Cli) -> Result<()> {
         if own_errors.is_some() {
             eprintln!("{COMPILE_ERROR_WARNING}");
             println!("Fix the errors in {folder}, but do not run it there. Open it again with:");
-            println!("  make open HANDIN={folder} LAB={part}");
+            let minimal = if is_minimal { " MINIMAL=1" } else { "" };
+            println!("  make open HANDIN={folder} LAB={part}{minimal}");
             return Ok(());
         }
         eprintln!("{PROVIDED_RAFT_WARNING}");
@@ -97,7 +105,11 @@ fn open(cli: &Cli) -> Result<()> {
     if lab::build_dir(workspace.path()) != workspace.path().join("target") {
         println!("  unset CARGO_TARGET_DIR CARGO_BUILD_TARGET_DIR");
     }
-    println!("  make next LAB={part}");
+    match part {
+        _ if !is_minimal => println!("  make next LAB={part}"),
+        LabPart::Lab3 => println!("  make lab3a lab3b"),
+        _ => println!("  make lab{}", part.as_str().to_lowercase()),
+    }
     Ok(())
 }
 
@@ -120,13 +132,18 @@ fn read_solution(cli: &Cli) -> Result<Solution> {
     Ok(found.submission.solution)
 }
 
-fn reject_violations(violations: impl IntoIterator<Item = rules::Violation>) -> Result<()> {
-    let lines = Vec::from_iter(violations.into_iter().map(|one| format!("\n  {one}")));
+/// Fails if there are any `violations`, or with `--minimal` only warns about them.
+fn report_violations(cli: &Cli, violations: impl IntoIterator<Item = Violation>) -> Result<()> {
+    let list = String::from_iter(violations.into_iter().map(|one| format!("\n  {one}")));
+    if list.is_empty() {
+        return Ok(());
+    }
     ensure!(
-        lines.is_empty(),
-        "the submission breaks the rules, and would run outside the sandbox{}",
-        lines.concat()
+        cli.grading.is_minimal(),
+        "the submission breaks the rules, and would run outside the sandbox{list}\n  \
+         help: if the student had the minimal handout, add MINIMAL=1"
     );
+    print_untrusted(&format!("{EXCUSED_VIOLATION_WARNING}{list}"));
     Ok(())
 }
 
@@ -150,24 +167,31 @@ fn create_workspace(cli: &Cli) -> Result<TempDir> {
         .tempdir_in(WORKSPACES_DIR)?;
 
     let handout = workspace.path().join("lab3.tar");
-    run(Command::new("course/starter/pack").arg(&handout))?;
-    run(Command::new("course/starter/unpack-built")
-        .args([&handout, workspace.path()])
-        .args(["lab", "next", "handin", "play"]))?;
+    let mut pack = Command::new("course/starter/pack");
+    let mut unpack = Command::new("course/starter/unpack-built");
+    unpack.args([&handout, workspace.path()]);
+    if cli.grading.is_minimal() {
+        pack.arg("--minimal");
+    } else {
+        unpack.args(["lab", "next", "handin", "play"]);
+    }
+    run(pack.arg(&handout))?;
+    run(&mut unpack)?;
     fs::remove_file(handout)?;
     Ok(workspace)
 }
 
-/// Writes `solution` into `workspace`, and builds its tests as `make next` does. Returns the
-/// compiler's errors, if any. Fails if the build reveals forbidden code.
-fn build(solution: &Solution, workspace: &Path) -> Result<Option<String>> {
+/// Writes `solution` into `workspace`, and builds its tests as the printed command does. Returns
+/// the compiler's errors, if any. Reports any forbidden code that the build reveals.
+fn build(cli: &Cli, solution: &Solution, workspace: &Path) -> Result<Option<String>> {
     solution.write_to(workspace)?;
     let evidence = tempfile::tempdir_in(workspace)?;
     let wrapper = evidence.path().join("rustc-wrapper");
     fs::copy(RUSTC_WRAPPER, &wrapper)?;
     fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755))?;
-    let output = lab::quiet_cargo(workspace)
-        .args(["build", "--config=.config/quick.toml", "--test=test_test"])
+    let output = lab::quiet_cargo(&std::env::current_dir()?)
+        .args(["build", "--test=test_test"])
+        .args((!cli.grading.is_minimal()).then_some("--config=.config/quick.toml"))
         .args(["--package", solution.lab.package()])
         .current_dir(workspace)
         .env("CARGO_TARGET_DIR", "target")
@@ -178,6 +202,8 @@ fn build(solution: &Solution, workspace: &Path) -> Result<Option<String>> {
         .context("cannot start cargo")?;
 
     let is_built = output.status.success();
+    // Any violation in the source has been reported, and the expansion would only repeat it.
+    let is_reported = solution.violations().next().is_some();
     for file in solution.lab.files() {
         let package = file.path.split('/').next().unwrap_or_default();
         let read =
@@ -185,7 +211,8 @@ fn build(solution: &Solution, workspace: &Path) -> Result<Option<String>> {
         let in_reads = read("d").map(|text| rules::check_dep_info(package, &text));
         let in_macros = read("rs").map(|text| rules::check_expanded(file.name, &text));
         match (in_reads, in_macros) {
-            (Ok(read), Ok(Ok(expanded))) => reject_violations(read.or(expanded))?,
+            _ if is_reported => {}
+            (Ok(read), Ok(Ok(expanded))) => report_violations(cli, read.or(expanded))?,
             _ if is_built => bail!(
                 "cannot check the macros in {} for forbidden code",
                 file.name

@@ -7,7 +7,7 @@
 mod execute;
 
 use crate::build::{Builder, SubmissionBinaries};
-use crate::console::{ensure_output_was_written, print_error, print_line, print_text};
+use crate::console::{ensure_output_was_written, print_error, print_line, print_text, wrap};
 use crate::cpu_contention::ContentionMonitor;
 use crate::hidden_tests::is_hidden_test;
 use crate::hunt_stage;
@@ -27,7 +27,7 @@ use crate::submission::describe_other_copies;
 use crate::work_dir::WorkDir;
 use anyhow::{Context, Result, anyhow};
 use execute::TestRunners;
-use handin::{Solution, handout};
+use handin::{Solution, handout, provided_raft};
 use lab::GradedTest;
 use parking_lot::Mutex;
 use signal_hook::iterator::Signals;
@@ -49,6 +49,10 @@ const MIN_TIME_TO_START_SIMULATION: Duration = Duration::from_secs(1);
 
 /// The explanation for a hunt that was skipped for lack of time.
 const OUT_OF_TIME_MESSAGE: &str = "time ran out";
+
+/// Introduces a finding that would cost all points without `--minimal`.
+const EXCUSED_FINDING_HEADING: &str =
+    "this is flagged for review and costs no points, but the full handout's rules forbid it";
 
 /// The ID of the unprivileged user `nobody`. If the grader runs as root, tests run as this user.
 const NOBODY_UID: u32 = 65534;
@@ -180,6 +184,9 @@ impl GradingJob {
                 return Ok(());
             }
         };
+        if let Some(violation) = &binaries.excused_violation {
+            self.request_review(&violation.single_line_text());
+        }
         for warning in sandbox::missing_protections() {
             print_line(&format!("warning: {warning}"));
         }
@@ -251,10 +258,18 @@ impl GradingJob {
         let part = self.options.lab_part();
         let workspace = &self.options.workspace;
         if let Some(message) = starter::detect_handed_out_code(&solution, part, workspace) {
-            self.reject_submission(message.into());
-            return Ok(None);
+            if !self.options.is_minimal() || message != provided_raft::NO_POINTS_MESSAGE {
+                self.reject_submission(message.into());
+                return Ok(None);
+            }
+            self.request_review("raft.rs is the Raft that is provided for Lab 3.");
         }
-        if let Some(violation) = solution.violations().next() {
+        let first_violation = solution.violations().next();
+        if let Some(violation) = first_violation {
+            if self.options.is_minimal() {
+                self.request_review(&violation.to_string());
+                return Ok(Some(solution));
+            }
             let reason = Reason {
                 output: format!("{violation}\nThe submission was not compiled."),
                 ..Reason::from(violation)
@@ -280,6 +295,16 @@ impl GradingJob {
         Ok(())
     }
 
+    /// Asks the staff to review a `finding` that `--minimal` excuses. Only the first one is kept.
+    fn request_review(&self, finding: &str) {
+        self.scoreboard.lock().review_note.get_or_insert_with(|| {
+            let finding = replace_control_chars(finding);
+            let note = format!("{EXCUSED_FINDING_HEADING}\n{finding}");
+            print_text(&quote_output(&format!("note: {note}")));
+            note
+        });
+    }
+
     /// Records that the submission does not compile or contains forbidden code, so no test will
     /// run. The submission still earns any partial credit that `--broken` or
     /// `--broken-of-full-marks` grants.
@@ -293,6 +318,13 @@ impl GradingJob {
     /// Prints why the submission cannot be tested, and records that as its result.
     fn reject_submission(&self, reason: Reason) {
         print_text(&(quote_output(&reason.output) + "\n"));
+        // Students do not have the folder with the starter code.
+        if self.options.is_started_by_hand()
+            && self.options.workspace.join(starter::STARTER_DIR).exists()
+            && let Some(note) = reason.suggest_minimal()
+        {
+            print_line(&wrap(&format!("note: {note}")));
+        }
         let mut scoreboard = self.scoreboard.lock();
         scoreboard.result.build = Some(reason);
         if self.options.hunt_duration().is_some() {
@@ -513,5 +545,6 @@ fn initial_scoreboard(
             hunt,
             ..GradingResult::default()
         },
+        review_note: None,
     }
 }

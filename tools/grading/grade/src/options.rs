@@ -119,6 +119,10 @@ pub struct Options {
     /// goes on. One bug can then cost the points of tests that pass for the student.
     #[arg(long)]
     require_failover: bool,
+    /// Students had the minimal handout. Skip the final check, and only flag a submission for
+    /// review if it breaks the rules for submissions or is the provided Raft.
+    #[arg(long)]
+    minimal: bool,
     /// If a submission has several workspaces, grade the one in this folder first. Default: the one
     /// with the student's work, or else the one that is named after the lab.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
@@ -370,6 +374,11 @@ impl Options {
         self.hidden_feedback
     }
 
+    /// Returns whether the students had the minimal handout.
+    pub fn is_minimal(&self) -> bool {
+        self.minimal
+    }
+
     pub(crate) fn requires_failover(&self) -> bool {
         self.require_failover
     }
@@ -389,6 +398,9 @@ impl Options {
         }
         if self.require_failover {
             text += " --require-failover";
+        }
+        if self.minimal {
+            text += " --minimal";
         }
         for (option, value) in [
             ("--runs", Some(self.runs.into()).filter(|runs| *runs > 1)),
@@ -584,6 +596,7 @@ impl Options {
         self.workspace
             .canonicalize()
             .with_context(|| format!("cannot find {} (--workspace)", self.workspace.display()))?;
+        self.validate_minimal()?;
         self.validate_run_counts()?;
         for (option, percent) in [
             ("--broken", Some(self.broken)),
@@ -604,6 +617,20 @@ impl Options {
         self.validate_seed_counts()?;
         self.validate_options_suit_lab_part()?;
         self.validate_time_budget()
+    }
+
+    /// Fails if `--minimal` is combined with tests or checks that the minimal handout lacks.
+    pub fn validate_minimal(&self) -> Result<()> {
+        ensure!(
+            !self.minimal || self.lab_part() != LabPart::Lab2D,
+            "the minimal handout has no tests for 2D. Leave out MINIMAL=1 or --minimal, or assign \
+             3B instead."
+        );
+        ensure!(
+            !self.minimal || !self.require_failover,
+            "--require-failover needs the full handout, whose tests have that check. Leave it out."
+        );
+        Ok(())
     }
 
     fn validate_run_counts(&self) -> Result<()> {

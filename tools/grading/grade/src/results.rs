@@ -136,7 +136,7 @@ pub struct Reason {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<String>,
     /// Whether an instructor should review the code by hand. This flag is set if the servers do
-    /// not seem to replicate through RPCs.
+    /// not seem to replicate through RPCs, or if `--minimal` has excused a broken rule.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub look: bool,
 }
@@ -145,6 +145,17 @@ impl Reason {
     /// Returns `text` as one line, in which each of its lines is a sentence.
     pub fn single_line_text(&self) -> String {
         self.text.replace(".\n", "\n").replace('\n', ". ")
+    }
+
+    /// If the reason is a broken rule for submissions, returns a note that tells the staff about
+    /// `--minimal`.
+    pub fn suggest_minimal(&self) -> Option<&'static str> {
+        let note = "a broken rule for submissions cost all points. If your students had the \
+                    minimal handout, grade with --minimal, or MINIMAL=1 for make";
+        self.rule
+            .as_deref()
+            .is_some_and(rules::is_rule)
+            .then_some(note)
     }
 
     /// Returns a reason with this message that asks an instructor to review the code by hand.

@@ -219,6 +219,8 @@ impl TestRunner<'_> {
         let on_output = &mut |bytes: &[u8]| buffer.push(bytes);
         let test = if self.options.requires_failover() {
             harness::run_test_with_failover(run, on_output)
+        } else if self.options.is_minimal() {
+            harness::run_test_without_final_check(run, on_output)
         } else {
             harness::run_test_with_details(run, on_output)
         };

@@ -13,6 +13,8 @@ pub struct Scoreboard {
     /// The grading result that is being assembled. Its `tests` field stays empty until
     /// [`Scoreboard::into_result`] fills it in.
     pub result: GradingResult,
+    /// A request to review the whole submission, which does not affect its score.
+    pub review_note: Option<String>,
 }
 
 impl Scoreboard {
@@ -32,8 +34,18 @@ impl Scoreboard {
             tests: self.tests.iter().map(TestProgress::policy).collect(),
             hunt_penalty: Some(hunt_penalty),
         };
+        let mut tests = Vec::from_iter(self.tests.iter().map(TestProgress::outcome));
+        // Results are stored for each test, so one test carries the note, if possible a passed one.
+        let carrier = tests.iter_mut().min_by_key(|test| !test.has_passed);
+        if let Some((test, note)) = carrier.zip(self.review_note)
+            && self.result.build.is_none()
+        {
+            let reason = test.reason.get_or_insert_default();
+            reason.text = format!("{}\n{note}", reason.text).trim().to_string();
+            reason.look = true;
+        }
         policy.score(GradingResult {
-            tests: self.tests.iter().map(TestProgress::outcome).collect(),
+            tests,
             ..self.result
         })
     }

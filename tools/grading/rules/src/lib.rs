@@ -25,4 +25,4 @@ pub use checks::{UnsearchableExpansion, check_dep_info, check_expanded, check_so
 pub use compat::*;
 pub use encoding::{EncodingError, decode_source};
 pub use tokens::{is_same_code, tokens_without_docs_and_formatting};
-pub use violation::Violation;
+pub use violation::{Violation, is_rule};

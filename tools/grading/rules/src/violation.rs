@@ -25,6 +25,17 @@ impl fmt::Display for Rule {
     }
 }
 
+/// Returns whether `text` is the text of a rule, as [`Violation::rule`] returns it.
+pub fn is_rule(text: &str) -> bool {
+    [
+        Rule::SafeCodeOnly,
+        Rule::NoSharedState,
+        Rule::NoCompileTimeReads,
+    ]
+    .iter()
+    .any(|rule| rule.to_string() == text)
+}
+
 /// One occurrence of forbidden code. It displays as the location, the code and the broken rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {

@@ -327,12 +327,23 @@ impl Grade {
     }
 
     /// Returns the reason why an instructor should read the submission by hand, if there is one.
-    /// Either the submission did not build, or a test suspects that its servers communicate without
-    /// RPCs.
+    /// Either the submission did not build, or the grader has flagged it.
     pub fn review_request(&self) -> Option<String> {
         let mut findings = self.test_messages(true).chain(self.failures());
         let finding = findings.find(|one| one.reason.look || one.stage == BUILD_STAGE)?;
-        Some(finding.describe())
+        Some(match self.suggest_minimal() {
+            Some(note) => format!("{} Note: {note}.", finding.describe()),
+            None => finding.describe(),
+        })
+    }
+
+    /// Returns a note about `--minimal`, if the submission was rejected for breaking a rule.
+    pub fn suggest_minimal(&self) -> Option<&'static str> {
+        self.test_results
+            .as_ref()?
+            .build
+            .as_ref()?
+            .suggest_minimal()
     }
 
     fn test_messages(&self, has_passed: bool) -> impl Iterator<Item = GraderMessage<'_>> {

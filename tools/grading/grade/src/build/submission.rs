@@ -45,6 +45,8 @@ pub struct SubmissionBinaries {
     pub hunt: Option<PathBuf>,
     /// The binary that measures efficiency, if `--cost` was given.
     pub cost: Option<PathBuf>,
+    /// The forbidden code that the build revealed, if `--minimal` allows it.
+    pub excused_violation: Option<Reason>,
 }
 
 /// The outcome of building a solution once.
@@ -89,8 +91,8 @@ impl Builder<'_> {
 
     /// Builds the `hidden` tests against the submission from which `binaries` were just built.
     ///
-    /// Their source enters the workspace copy only now, when the submission is known to read no
-    /// files at compile time. It is removed before any of the submission's code runs.
+    /// Their source enters the workspace copy only now, when the submission has been compiled, so
+    /// it cannot include them. It is removed before any of the submission's code runs.
     ///
     /// # Errors
     /// Any failure counts as the grader's, because students cannot compile these tests themselves.
@@ -193,17 +195,20 @@ impl Builder<'_> {
             Err(failure) => return Ok(BuildOutcome::Failed(failure)),
         };
         let evidence_dir = self.evidence_dir();
-        if let Some(violation) =
-            rule_checks::find_forbidden_compile_time_read(solution.lab, &evidence_dir)?
-        {
-            return Ok(BuildOutcome::ForbiddenCode(violation));
-        }
+        let lab = solution.lab;
         let toolchain = &self.cargo.toolchain;
-        match rule_checks::find_violation_in_expansions(solution.lab, &evidence_dir, toolchain) {
-            Ok(None) => {}
+        let finding = match rule_checks::find_forbidden_compile_time_read(lab, &evidence_dir)? {
+            Some(violation) => Ok(Some(violation)),
+            None => rule_checks::find_violation_in_expansions(lab, &evidence_dir, toolchain),
+        };
+        let excused_violation = match finding {
+            Ok(None) => None,
+            Ok(Some(reason)) | Err(BuildFailure::Source(reason)) if self.options.is_minimal() => {
+                Some(reason)
+            }
             Ok(Some(violation)) => return Ok(BuildOutcome::ForbiddenCode(violation)),
             Err(failure) => return Ok(BuildOutcome::Failed(failure)),
-        }
+        };
 
         let messages = lab::CargoMessages::parse(&messages);
         let find_binary = |target: &str| {
@@ -217,6 +222,7 @@ impl Builder<'_> {
             hidden_tests: None,
             hunt: find_optional(self.hunt_package())?,
             cost: find_optional(self.cost_package())?,
+            excused_violation,
         }))
     }
 

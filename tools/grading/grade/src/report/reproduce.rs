@@ -12,6 +12,12 @@ const SEED_PORTABILITY_NOTE: &str =
 /// Returns indented instructions for rerunning the test `function` with the `seed` that failed.
 pub fn failed_seed_instructions(options: &Options, function: &str, seed: u64) -> String {
     let package = options.part.lab().package();
+    if options.is_minimal() {
+        return indent_lines(&format!(
+            "This run was simulated, so its times are virtual. The failure may be rare, so repeat \
+             this command to see it in real time:\n  cargo test -p {package} {function}"
+        ));
+    }
     let command = harness::replay_command(package, GRADED_TEST_TARGET, function, seed);
     let graded = if options.requires_failover() {
         "failover"

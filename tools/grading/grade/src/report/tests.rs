@@ -34,6 +34,7 @@ fn sample_scoreboard() -> Scoreboard {
     passed.build_failure_credit = 0.5;
     failed.build_failure_credit = 0.5;
     Scoreboard {
+        review_note: None,
         tests: vec![passed, failed],
         result: GradingResult {
             files: "the four files".to_string(),

@@ -25,6 +25,7 @@ impl GradeReview<'_> {
                 self.find_unused_code(graded),
                 self.find_missing_upload(),
                 self.find_missing_folder(graded),
+                self.grade.suggest_minimal().map(String::from),
             ]);
         }
         notes.into_iter().flatten().collect()
