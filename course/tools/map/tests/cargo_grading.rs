@@ -1,6 +1,6 @@
 //! Checks that `course/grade-with-cargo` agrees with the rubric.
 
-use lab::{Lab, LabPart};
+use lab::{GradedTest, Lab, LabPart};
 use map::read_file;
 
 /// Returns the value that the script assigns to a variable, without any quotes.
@@ -14,6 +14,16 @@ fn read_setting(name: &str) -> String {
     value.expect(name).to_string()
 }
 
+/// Returns the seconds that the script should reserve for `test`. They exceed the time of the
+/// slowest correct design by a tenth, up to the test's limit, and include three to start the test.
+fn seconds_to_reserve(test: &GradedTest) -> f64 {
+    let times = read_file("tools/grading/grade/src/slowest-times.txt");
+    let prefix = format!("{} ", test.function);
+    let slowest = times.lines().find_map(|line| line.strip_prefix(&prefix));
+    let slowest = slowest.map_or(test.seconds, |seconds| seconds.parse().unwrap());
+    (1.1 * slowest).ceil().min(test.limit.as_secs_f64()) + 3.0
+}
+
 #[test]
 fn the_script_has_the_rubrics_points_tests_and_problems() {
     let mut actual = Vec::new();
@@ -22,9 +32,10 @@ fn the_script_has_the_rubrics_points_tests_and_problems() {
     }
     let mut expected = Vec::new();
     for test in [LabPart::Lab2.tests(), LabPart::Lab3.tests()].concat() {
-        // The script recognizes a bonus test by its points.
-        assert_eq!(test.is_extra_credit, test.points == 2.5, "{test:?}");
-        let seconds = (1.5 * test.seconds).ceil();
+        // This is how the script's BONUS_TESTS recognizes them.
+        let is_bonus = test.function.starts_with("test_persist_");
+        assert_eq!(test.is_extra_credit, is_bonus, "{test:?}");
+        let seconds = seconds_to_reserve(&test);
         expected.push(format!(
             "{} {seconds} {} {}",
             test.points, test.function, test.problem
@@ -44,12 +55,13 @@ fn the_scripts_time_limits_suit_every_test() {
     let read_seconds = |name| read_setting(name).parse::<f64>().unwrap();
     for name in ["2", "2A", "2B", "2C", "3", "3A", "3B"] {
         let min_seconds = match name {
-            "2" | "3" => read_seconds("MIN_TEST_SECONDS_IN_WHOLE_LAB"),
+            "2" => read_seconds("MIN_TEST_SECONDS_IN_LAB_2"),
+            "3" => read_seconds("MIN_TEST_SECONDS_IN_LAB_3"),
             _ => read_seconds("MIN_TEST_SECONDS"),
         };
         let mut reserved = 0.0;
         for test in name.parse::<LabPart>().unwrap().tests() {
-            reserved += min_seconds.max((1.5 * test.seconds).ceil());
+            reserved += min_seconds.max(seconds_to_reserve(test));
             assert!(test.limit.as_secs_f64() < read_seconds("MAX_TEST_SECONDS"));
         }
         // The rest is for the build, and for a test that hangs until its own limit.

@@ -13,7 +13,7 @@ const MAKEFILE_TEMPLATE_PATH: &str = "course/tools/autolab/autograde-Makefile-ca
 pub fn render_makefile(options: &Options) -> Result<String> {
     let template = String::from_utf8(read_workspace_file(options, MAKEFILE_TEMPLATE_PATH)?)?;
     let submission = options.grading.lab_part().submission_file_name();
-    let args = options.cargo_script_args().join(" ");
+    let args = options.cargo_script_args()?;
     let rust_version = options.rust_version()?;
     Ok(format!(
         "HANDIN = {submission}\nOPTIONS = {args}\nRUST_VERSION = {rust_version}\n\n{template}"
@@ -50,6 +50,8 @@ mod tests {
         for (args, expected) in [
             ("--part 2D", "Leave it out to grade 2D"),
             ("--hunt 60", "--hunt=60"),
+            ("--part 2A --points 1,2,3", "needs 2 numbers"),
+            ("--part 2A --points 0,0", "at least one test"),
             ("--minimal --part 2D", "no tests for 2D"),
             ("--minimal --require-failover", "needs the full handout"),
         ] {
@@ -59,12 +61,12 @@ mod tests {
     }
 
     #[test]
-    fn the_makefile_passes_the_part_and_the_scripts_own_option() {
+    fn the_makefile_passes_the_part_the_points_and_the_scripts_own_option() {
         let options = parse("--part 2B --require-failover --rust-version 1.90.1");
         options.validate().unwrap();
         let makefile = render_makefile(&options).unwrap();
-        let expected_start = "HANDIN = lab2b-handin.tar\nOPTIONS = --part 2B --require-failover\n\
-             RUST_VERSION = 1.90.1\n";
+        let expected_start = "HANDIN = lab2b-handin.tar\n\
+             OPTIONS = --part 2B --points 5,5,5,5,5,5,5 --require-failover\nRUST_VERSION = 1.90.1\n";
         assert!(makefile.starts_with(expected_start), "{makefile}");
     }
 }

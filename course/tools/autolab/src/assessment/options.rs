@@ -80,9 +80,6 @@ pub struct Options {
     /// Make Autolab's jobs run course/grade-with-cargo instead of the lab's grader
     #[arg(long, requires = "handout", conflicts_with_all = ["gradescope", "timeout", "hidden"])]
     grade_with_cargo: bool,
-    /// The handout is the minimal one. This implies --grade-with-cargo
-    #[arg(long)]
-    pub minimal: bool,
     /// The options for the grader in each job.
     #[command(flatten)]
     pub grading: grade::Options,
@@ -174,19 +171,30 @@ impl Options {
 
     /// Returns whether the jobs run `course/grade-with-cargo` instead of the lab's grader.
     pub fn uses_cargo_script(&self) -> bool {
-        self.grade_with_cargo || self.minimal
+        self.grade_with_cargo || (self.grading.is_minimal() && !self.gradescope)
     }
 
-    /// Returns the arguments for `grade-with-cargo`.
-    pub fn cargo_script_args(&self) -> Vec<&str> {
-        let mut args = vec!["--part", self.grading.lab_part().as_str()];
-        args.extend(self.grader_args_except_part());
-        args
+    /// Returns the arguments for `grade-with-cargo`. They always include the points, so that the
+    /// job agrees with the assessment's problems and its write-up.
+    pub fn cargo_script_args(&self) -> Result<String> {
+        let tests = self.grading.selected_tests()?;
+        let points = Vec::from_iter(tests.iter().map(|(_, points)| points.to_string())).join(",");
+        let mut args = format!("--part {} --points {points}", self.grading.lab_part());
+        for flag in self.other_grader_args() {
+            args += &format!(" {flag}");
+        }
+        Ok(args)
     }
 
-    fn grader_args_except_part(&self) -> impl Iterator<Item = &str> {
+    /// Returns the grader's options, except those that name the part, the points and the handout.
+    fn other_grader_args(&self) -> impl Iterator<Item = &str> {
         let args = self.forwarded_args.split_whitespace();
-        args.filter(|arg| !arg.starts_with("--part="))
+        args.filter(|arg| {
+            !matches!(
+                arg.split('=').next(),
+                Some("--part" | "--points" | "--minimal")
+            )
+        })
     }
 
     /// Checks that the options are valid, and that a job has enough time for the grading that they
@@ -195,10 +203,8 @@ impl Options {
         validate_assessment_name(&self.assessment_name())?;
         self.time_zone()?;
         self.rust_version()?;
-        if self.minimal {
-            return self.validate_minimal_handout();
-        }
-        if self.grade_with_cargo {
+        self.grading.validate_minimal()?;
+        if self.uses_cargo_script() {
             return self.validate_cargo_script_args();
         }
         validate_forwarded_args(&self.job_args())?;
@@ -210,38 +216,28 @@ impl Options {
         self.validate_job_timeout()
     }
 
-    fn validate_minimal_handout(&self) -> Result<()> {
-        ensure!(
-            self.grading.lab_part() != LabPart::Lab2D,
-            "the minimal handout has no tests for 2D. Leave out MINIMAL=1, or assign 3B instead."
-        );
-        let option = self
-            .grader_args_except_part()
-            .next()
-            .or(self.gradescope.then_some("Gradescope"))
-            .or(self.timeout.map(|_| "--timeout"))
-            .or(self.grading.hidden_tests().map(|_| "--hidden"));
-        if let Some(option) = option {
-            bail!(
-                "{option} needs the full handout, because the minimal one is graded only by its \
-                 own tests, with course/grade-with-cargo. Leave out {option} or MINIMAL=1."
-            );
-        }
-        ensure!(self.handout.is_some(), "--minimal needs --handout FILE");
-        Ok(())
-    }
-
     fn validate_cargo_script_args(&self) -> Result<()> {
         ensure!(
             self.grading.lab_part() != LabPart::Lab2D,
             "--grade-with-cargo grades only the Go lab's tests. Leave it out to grade 2D."
         );
-        for arg in self.grader_args_except_part() {
-            ensure!(
-                arg == "--require-failover",
-                "--grade-with-cargo does not support {arg}. Leave out one of the two."
+        let unsupported = self
+            .other_grader_args()
+            .find(|arg| !["--require-bonus", "--require-failover"].contains(arg))
+            .or(self.timeout.map(|_| "--timeout"))
+            .or(self.grading.hidden_tests().map(|_| "--hidden"));
+        if let Some(option) = unsupported {
+            bail!(
+                "{option} needs the lab's grader, but with MINIMAL=1 or --grade-with-cargo, Autolab \
+                 runs course/grade-with-cargo. Leave out one of the two."
             );
         }
+        ensure!(self.handout.is_some(), "--minimal needs --handout FILE");
+        let tests = self.grading.selected_tests()?;
+        ensure!(
+            tests.iter().any(|(_, points)| *points > 0.0),
+            "--points: at least one test must be worth points"
+        );
         Ok(())
     }
 

@@ -69,15 +69,8 @@ fn run_grader(options: &Options) -> Result<Output> {
 fn run_cargo_script(options: &Options, handout: &Path) -> Result<Output> {
     let workspace = &options.grading.workspace;
     let folder = tempfile::tempdir()?;
-    let status = if options.minimal {
-        // The script builds this handout quickly enough.
-        let mut tar = Command::new("tar");
-        tar.args(["--strip-components=1", "-xf"]).arg(handout);
-        tar.arg("-C").arg(folder.path()).status()?
-    } else {
-        let mut unpack = Command::new(workspace.join("course/starter/unpack-built"));
-        unpack.args([handout, folder.path()]).status()?
-    };
+    let mut unpack = Command::new(workspace.join("course/starter/unpack-built"));
+    let status = unpack.args([handout, folder.path()]).status()?;
     ensure!(status.success(), "cannot build {}", handout.display());
 
     let mut archive = TarWriter::new();
@@ -87,11 +80,12 @@ fn run_cargo_script(options: &Options, handout: &Path) -> Result<Output> {
     }
     let submission = folder.path().join("submission.tar");
     fs::write(&submission, archive.finish()?)?;
-    let tests = options.grading.lab_part().tests().iter();
-    let quickest = tests.min_by(|a, b| a.seconds.total_cmp(&b.seconds));
-    let quickest = quickest.context("the part has no tests")?;
+    let tests = options.grading.selected_tests()?.into_iter();
+    let graded = tests.filter(|(_, points)| *points > 0.0);
+    let quickest = graded.min_by(|(a, _), (b, _)| a.seconds.total_cmp(&b.seconds));
+    let (quickest, _) = quickest.context("the part has no tests")?;
     Ok(Command::new(workspace.join(SCRIPT_PATH))
-        .args(options.cargo_script_args())
+        .args(options.cargo_script_args()?.split(' '))
         .args(["--only", quickest.function])
         .args([folder.path(), &submission])
         .output()?)

@@ -35,15 +35,19 @@ pub fn render_page(options: &Options) -> Result<String> {
     let assignment = replace_points_section(&assignment, options)?;
     let (title, body) = assignment.split_once('\n').unwrap_or_default();
     let assignment = format!("{title}\n\n{}\n{body}", describe_first_steps(options));
-    let submitting = match options.minimal {
-        true => read_page(options, "README.md")?,
-        false => read_page(options, "docs/submitting.md")?,
+    let (folder, file) = match options.grading.is_minimal() {
+        true => ("", "README.md"),
+        false => ("docs/", "submitting.md"),
     };
+    let submitting = read_page(options, &format!("{folder}{file}"))?;
     let mut page = HTML_HEAD.to_string();
-    html::push_html(&mut page, parse_without_relative_links(&assignment));
     html::push_html(
         &mut page,
-        parse_without_relative_links(&submitting).map(demote_heading),
+        parse_without_relative_links(&assignment, "docs/"),
+    );
+    html::push_html(
+        &mut page,
+        parse_without_relative_links(&submitting, folder).map(demote_heading),
     );
     Ok(page)
 }
@@ -63,7 +67,7 @@ fn describe_first_steps(options: &Options) -> String {
         LabPart::Lab3 => "parts 3A and 3B".to_string(),
         _ => format!("only part {part}"),
     };
-    let test_command = match options.minimal {
+    let test_command = match options.grading.is_minimal() {
         true if part == LabPart::Lab3 => "make lab3a lab3b".to_string(),
         true => format!("make lab{part}").to_lowercase(),
         false => format!("make next LAB={part}"),
@@ -78,7 +82,11 @@ fn describe_first_steps(options: &Options) -> String {
 
 /// Reads a page from the workspace, or from the minimal handout, whose pages are shorter.
 fn read_page(options: &Options, page: &str) -> Result<String> {
-    let Some(handout) = options.handout.as_ref().filter(|_| options.minimal) else {
+    let Some(handout) = options
+        .handout
+        .as_ref()
+        .filter(|_| options.grading.is_minimal())
+    else {
         let path = options.grading.workspace.join(page);
         return fs::read_to_string(&path)
             .with_context(|| format!("cannot read {}", path.display()));
@@ -133,17 +141,25 @@ fn replace_points_section(markdown: &str, options: &Options) -> Result<String> {
     ))
 }
 
-/// Parses Markdown, turning links to other files in the workspace into plain text, because Autolab
-/// does not have those files.
-fn parse_without_relative_links(markdown: &str) -> impl Iterator<Item = Event<'_>> {
+/// Parses a page in the handout's `folder`. Autolab does not have the handout's files, so a link to
+/// one becomes plain text, followed by the file's path.
+fn parse_without_relative_links<'a>(
+    markdown: &'a str,
+    folder: &str,
+) -> impl Iterator<Item = Event<'a>> + use<'a> {
     let mut events = Vec::new();
-    let mut is_in_relative_link = false;
+    let mut linked_file = None;
     for event in Parser::new_ext(markdown, pulldown_cmark::Options::ENABLE_TABLES) {
         match &event {
             Event::Start(Tag::Link { dest_url, .. }) if !dest_url.starts_with("http") => {
-                is_in_relative_link = true;
+                linked_file = dest_url.split('#').next().map(String::from);
             }
-            Event::End(TagEnd::Link) if is_in_relative_link => is_in_relative_link = false,
+            Event::End(TagEnd::Link) if linked_file.is_some() => {
+                if let Some(file) = linked_file.take().filter(|file| !file.is_empty()) {
+                    let path = format!("{folder}{file}").replace("docs/../", "");
+                    events.push(Event::Text(format!(" ({path})").into()));
+                }
+            }
             _ => events.push(event),
         }
     }
@@ -229,12 +245,14 @@ mod tests {
     }
 
     #[test]
-    fn tables_and_absolute_links_are_rendered_but_relative_links_are_not() {
-        let markdown = "# A\n\n| b |\n| --- |\n| [c](lab2.md), [d](https://e.org) |\n";
+    fn tables_and_absolute_links_are_rendered_but_relative_links_name_their_file() {
+        let markdown = "# A\n\n| b |\n| --- |\n| [c](lab2.md#x), [f](#y), [g](../README.md), [d](https://e.org) |\n";
         let mut page = String::new();
-        html::push_html(&mut page, parse_without_relative_links(markdown));
+        html::push_html(&mut page, parse_without_relative_links(markdown, "docs/"));
         assert!(
-            page.contains("<td>c, <a href=\"https://e.org\">d</a></td>"),
+            page.contains(
+                "<td>c (docs/lab2.md), f, g (README.md), <a href=\"https://e.org\">d</a></td>"
+            ),
             "{page}"
         );
     }
