@@ -220,7 +220,7 @@ impl TestRunner<'_> {
         let test = if self.options.requires_failover() {
             harness::run_test_with_failover(run, on_output)
         } else if self.options.is_minimal() {
-            harness::run_test_without_final_check(run, on_output)
+            harness::run_test_as_minimal(run, on_output)
         } else {
             harness::run_test_with_details(run, on_output)
         };

@@ -19,8 +19,7 @@ static FINAL_CHECK: Mutex<Option<FinalCheck>> = Mutex::new(None);
 /// If the test [is graded](crate::is_graded), makes `check` run after the test has returned and
 /// passed. The test then fails if `check` returns an error, and for no other reason.
 pub fn set_final_check(check: impl FnOnce() -> Result<(), String> + Send + 'static) {
-    let is_skipped = ipc::request().is_some_and(|request| request.options.skips_final_check);
-    if test_api::is_graded() && !is_skipped {
+    if test_api::is_graded() && !ipc::is_minimal() {
         *lock_ignoring_poison(&FINAL_CHECK) = Some(Box::new(check));
     }
 }

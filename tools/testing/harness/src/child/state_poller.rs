@@ -4,7 +4,7 @@
 //! the step runner when the first step is due. Starting that thread any earlier would change the
 //! schedule, and a run with steps must match the run without them until the first step.
 
-use super::{current_thread, step_runner};
+use super::{current_thread, ipc, step_runner};
 use std::time::Duration;
 
 /// How often each server is polled.
@@ -13,6 +13,9 @@ const STATE_POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Starts the polling thread. If that fails, the test still runs, but its failure report has no
 /// terms or roles.
 pub(super) fn start() {
+    if ipc::is_minimal() {
+        return;
+    }
     let _ = std::thread::Builder::new()
         .name("harness-probe".to_string())
         .spawn(poll_forever);

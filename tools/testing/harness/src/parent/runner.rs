@@ -95,13 +95,11 @@ pub fn run_test_with_failover(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])
     run_with_options(run, options, on_output)
 }
 
-/// Like [`run_test_with_details`], but the test has no [final check](crate::set_final_check).
-pub fn run_test_without_final_check(
-    run: TestRun<'_>,
-    on_output: &mut dyn FnMut(&[u8]),
-) -> FinishedTest {
+/// Like [`run_test_with_details`], but leaves out what could fail a test that passes in the minimal
+/// handout: the final check, the polling of `get_state`, and the early search for deadlocks.
+pub fn run_test_as_minimal(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedTest {
     let options = TestOptions {
-        skips_final_check: true,
+        is_minimal: true,
         ..TestOptions::default()
     };
     run_with_options(run, options, on_output)
