@@ -51,8 +51,8 @@ const MIN_TIME_TO_START_SIMULATION: Duration = Duration::from_secs(1);
 const OUT_OF_TIME_MESSAGE: &str = "time ran out";
 
 /// Introduces a finding that would cost all points without `--minimal`.
-const EXCUSED_FINDING_HEADING: &str =
-    "this is flagged for review and costs no points, but the full handout's rules forbid it";
+const REVIEW_HEADING: &str =
+    "The code is flagged for review, but loses no points. The full handout's rules forbid this.";
 
 /// The ID of the unprivileged user `nobody`. If the grader runs as root, tests run as this user.
 const NOBODY_UID: u32 = 65534;
@@ -184,7 +184,10 @@ impl GradingJob {
                 return Ok(());
             }
         };
-        if let Some(violation) = &binaries.excused_violation {
+        // The build also finds any violation in the source, which has already been reported.
+        if let Some(violation) = &binaries.excused_violation
+            && solution.violations().next().is_none()
+        {
             self.request_review(&violation.single_line_text());
         }
         for warning in sandbox::missing_protections() {
@@ -295,14 +298,13 @@ impl GradingJob {
         Ok(())
     }
 
-    /// Asks the staff to review a `finding` that `--minimal` excuses. Only the first one is kept.
+    /// Asks the staff to review a `finding` that `--minimal` excuses.
     fn request_review(&self, finding: &str) {
-        self.scoreboard.lock().review_note.get_or_insert_with(|| {
-            let finding = replace_control_chars(finding);
-            let note = format!("{EXCUSED_FINDING_HEADING}\n{finding}");
-            print_text(&quote_output(&format!("note: {note}")));
-            note
-        });
+        let finding = replace_control_chars(finding);
+        print_text(&quote_output(&format!("{REVIEW_HEADING}\n{finding}")));
+        let mut scoreboard = self.scoreboard.lock();
+        let note = scoreboard.review_note.get_or_insert(REVIEW_HEADING.into());
+        *note += &format!("\n{finding}");
     }
 
     /// Records that the submission does not compile or contains forbidden code, so no test will
