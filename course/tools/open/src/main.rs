@@ -26,7 +26,8 @@ const COMPILE_ERROR_WARNING: &str =
     "warning: the submission does not compile, so its macros may not have been checked";
 
 const EXCUSED_VIOLATION_WARNING: &str = "\
-warning: read this code before you run it without a sandbox, because the full handout forbids it";
+warning: read the whole submission before you run it outside the sandbox. It has at least this code,
+which the full handout forbids:";
 
 const SAME_RAFT_NOTE: &str = "\
 The submission already uses the provided Raft, so no second workspace is needed.

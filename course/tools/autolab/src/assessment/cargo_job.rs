@@ -66,7 +66,8 @@ mod tests {
         options.validate().unwrap();
         let makefile = render_makefile(&options).unwrap();
         let expected_start = "HANDIN = lab2b-handin.tar\n\
-             OPTIONS = --part 2B --points 5,5,5,5,5,5,5 --require-failover\nRUST_VERSION = 1.90.1\n";
+             OPTIONS = --part 2B --points 5,5,5,5,5,5,5 --require-failover\n\
+             RUST_VERSION = 1.90.1\n";
         assert!(makefile.starts_with(expected_start), "{makefile}");
     }
 }

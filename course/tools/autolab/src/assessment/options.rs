@@ -228,8 +228,8 @@ impl Options {
             .or(self.grading.hidden_tests().map(|_| "--hidden"));
         if let Some(option) = unsupported {
             bail!(
-                "{option} needs the lab's grader, but with MINIMAL=1 or --grade-with-cargo, Autolab \
-                 runs course/grade-with-cargo. Leave out one of the two."
+                "{option} needs the lab's grader, but with MINIMAL=1 or --grade-with-cargo, \
+                 Autolab runs course/grade-with-cargo. Leave out one of the two."
             );
         }
         ensure!(self.handout.is_some(), "--minimal needs --handout FILE");

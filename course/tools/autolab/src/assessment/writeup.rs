@@ -246,7 +246,8 @@ mod tests {
 
     #[test]
     fn tables_and_absolute_links_are_rendered_but_relative_links_name_their_file() {
-        let markdown = "# A\n\n| b |\n| --- |\n| [c](lab2.md#x), [f](#y), [g](../README.md), [d](https://e.org) |\n";
+        let markdown = "# A\n\n| b |\n| --- |\n| [c](lab2.md#x), [f](#y), [g](../README.md), \
+                        [d](https://e.org) |\n";
         let mut page = String::new();
         html::push_html(&mut page, parse_without_relative_links(markdown, "docs/"));
         assert!(
