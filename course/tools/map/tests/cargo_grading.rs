@@ -20,7 +20,7 @@ fn seconds_to_reserve(test: &GradedTest) -> f64 {
     let times = read_file("tools/grading/grade/src/slowest-times.txt");
     let prefix = format!("{} ", test.function);
     let slowest = times.lines().find_map(|line| line.strip_prefix(&prefix));
-    let slowest = slowest.map_or(test.seconds, |seconds| seconds.parse().unwrap());
+    let slowest = slowest.map_or(test.seconds, |text| text.parse().expect("a number"));
     (1.1 * slowest).ceil().min(test.limit.as_secs_f64()) + 3.0
 }
 
