@@ -1,11 +1,11 @@
 //! Shortens a failure for the terminal. The log and the failure report have all of it.
 //!
-//! Evidence outranks the limit. Only repeats, healthy traffic, advice and the test's further
+//! Evidence outranks the limit. Only repeats, healthy traffic, the rule and the test's further
 //! details are cut, so a failure that has much to show stays longer than the limit.
 
 use crate::event_history::EventHistory;
 use crate::event_history::event::Event;
-use crate::failure::{Failure, FailureKind, HELP_PREFIX};
+use crate::failure::{Explanation, Failure, FailureKind, HELP_PREFIX};
 use crate::terminal::format_evidence;
 
 /// The lines that a failure should fit in. With its `debugger:`, `log:` and `picture:`, it has 25.
@@ -15,7 +15,7 @@ const MAX_LINES: usize = 22;
 const SHORT_LIST_SAVING_LINES: usize = 4;
 
 /// Cuts the least useful lines of `failure` and `history` until they fit the limit, or until only
-/// evidence and one help for each layer are left. `count_lines` measures a failure as printed.
+/// evidence and helps are left. `count_lines` measures a failure as printed.
 pub fn shorten_for_terminal(
     failure: &mut Failure,
     history: &mut EventHistory,
@@ -45,12 +45,19 @@ pub fn shorten_for_terminal(
     cut_events(history, is_repeated, room);
     cut_events(history, is_routine, room);
 
+    let event_lines = count_event_lines(history);
+    let mut max_lines = MAX_LINES;
+    if count_lines(failure) + event_lines > max_lines
+        && let Some(diagnosis) = &mut failure.diagnosis
+    {
+        cut_rule(diagnosis);
+        // A second and a third help make the failure longer, instead of displacing its details.
+        max_lines += diagnosis.body.matches(HELP_PREFIX).skip(1).count();
+    }
     let has_details_to_spare = is_check && history.mistake.is_some();
-    let diagnosis = history.diagnosis.as_ref();
-    let min_helps = 1 + usize::from(diagnosis.is_some_and(|one| one.has_help_for_both_layers));
-    while count_lines(failure) + count_event_lines(history) > MAX_LINES
-        && (cut_advice(failure, min_helps)
-            || (has_details_to_spare && failure.remove_last_detail()))
+    while has_details_to_spare
+        && count_lines(failure) + event_lines > max_lines
+        && failure.remove_last_detail()
     {}
 }
 
@@ -73,23 +80,16 @@ fn count_event_lines(history: &EventHistory) -> usize {
     format_evidence(history).matches('\n').count()
 }
 
-/// Removes the `rule:` of the diagnosis, or else its last `help:` if it has more than `min_helps`.
-/// Returns whether there was one.
-fn cut_advice(failure: &mut Failure, min_helps: usize) -> bool {
-    let Some(diagnosis) = &mut failure.diagnosis else {
-        return false;
-    };
+/// Removes the `rule:` line of `diagnosis`, and the lines onto which it wraps.
+fn cut_rule(diagnosis: &mut Explanation) {
     let mut lines = Vec::from_iter(diagnosis.body.lines());
-    let rule = lines.iter().position(|line| line.starts_with("  rule: "));
-    let helps = (0..lines.len()).filter(|number| lines[*number].starts_with(HELP_PREFIX));
-    let Some(start) = rule.or(helps.skip(min_helps).last()) else {
-        return false;
+    let Some(start) = lines.iter().position(|line| line.starts_with("  rule: ")) else {
+        return;
     };
     let later = lines[start + 1..].iter();
     let wrapped_count = later.take_while(|line| line.starts_with("   ")).count();
     lines.drain(start..=start + wrapped_count);
     diagnosis.body = lines.join("\n");
-    true
 }
 
 #[cfg(test)]
@@ -99,22 +99,19 @@ mod tests {
     use crate::{Analysis, Diagnosis};
 
     #[test]
-    fn advice_and_healthy_traffic_are_cut_but_never_anything_else() {
+    fn rule_and_healthy_traffic_are_cut_but_never_a_help() {
         let mut recording = recording_from_script("10 apply 1 1 a");
         recording.focus = Some(record::Focus::Mark(0));
         let template = crate::event_history(&Analysis::new(&recording), false).events[0].clone();
         let diagnosis = Diagnosis::new("why".to_string(), "rule").help("h1");
-        let diagnosis = diagnosis.help("h3").help_in_other_layer(true, "h2");
+        let diagnosis = diagnosis.help("h2").help("h3");
         for (excess, expected) in [
             (0, "rule h1 h2 h3 save apply reply last proof"),
             (1, "rule h1 h2 h3 save reply last proof"),
             (3, "h1 h2 h3 save last proof"),
-            (9, "h1 h2 save last proof"),
+            (9, "h1 h2 h3 save last proof"),
         ] {
-            let mut history = EventHistory {
-                diagnosis: Some(diagnosis.clone()),
-                ..EventHistory::default()
-            };
+            let mut history = EventHistory::default();
             for text in ["save", "apply", "reply", "last", "proof"] {
                 let mut event = template.clone();
                 event.at *= history.events.len() as u32;

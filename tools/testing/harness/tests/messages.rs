@@ -219,7 +219,7 @@ fn diagnosis_in_real_time_shows_no_call_sites() {
 
 #[test]
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
-fn report_and_grader_get_the_advice_that_the_terminal_leaves_out() {
+fn report_and_grader_get_the_rule_that_the_terminal_leaves_out() {
     let test = "forgets_its_vote";
     let binary = SampleBinaryCopy::create();
     let output = simulate(&binary, test);
@@ -230,9 +230,8 @@ fn report_and_grader_get_the_advice_that_the_terminal_leaves_out() {
     let mut values = serde_json::Deserializer::from_str(message_json).into_iter::<String>();
     let message = values.next().unwrap().unwrap();
     let in_full = diagnosis_in(&message);
-    // The terminal has no room for the rule and the second help.
-    let is_advice = |line: &&str| line.starts_with("  rule: ") || line.contains("help: check and");
-    let kept = Vec::from_iter(in_full.lines().filter(|line| !is_advice(line)));
+    // The terminal has no room for the rule, but it has every help.
+    let kept = Vec::from_iter(in_full.lines().filter(|line| !line.starts_with("  rule: ")));
     assert_eq!(kept.join("\n"), in_terminal);
 
     let graded_run = TestRun {

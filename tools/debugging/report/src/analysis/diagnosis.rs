@@ -10,9 +10,6 @@ use std::time::Duration;
 /// The start of the line in a failure message that has the summary of the diagnosis.
 pub const DIAGNOSIS_PREFIX: &str = "Why: ";
 
-/// The number of `help:` lines that a failure shows.
-const MAX_HELP_LINES: usize = 3;
-
 /// An explanation of why a test failed. It is displayed like a compiler error:
 ///
 /// ```text
@@ -42,8 +39,6 @@ pub struct Diagnosis {
     pub(crate) rule: &'static str,
     /// The possible causes that fit the evidence, with the likeliest first.
     help: Vec<&'static str>,
-    /// Whether one of the first two lines of `help` is about Raft, and the other about the service.
-    pub(crate) has_help_for_both_layers: bool,
     /// The line in `help` that tells the student to persist, if there is one.
     persist_help: Option<&'static str>,
     /// The server that broke the rule, if the recording shows it.
@@ -86,7 +81,6 @@ impl Diagnosis {
             assumptions: None,
             rule,
             help: Vec::new(),
-            has_help_for_both_layers: false,
             persist_help: None,
             offender: None,
             layer: None,
@@ -147,8 +141,8 @@ impl Diagnosis {
         self
     }
 
-    /// Adds a `help:` line, which names a possible cause. A duplicate is ignored. Only the first
-    /// three are shown, so add the likeliest first.
+    /// Adds a `help:` line, which names a possible cause. A duplicate is ignored. Every help is
+    /// printed, so add at most three, with the most common cause first.
     ///
     /// The text must state no fact about the student's code. It must give the whole rule, so that
     /// following it cannot cause the opposite bug.
@@ -162,16 +156,6 @@ impl Diagnosis {
     /// Adds a `help:` line only if `fits_evidence` is true.
     pub(crate) fn help_if(self, fits_evidence: bool, text: &'static str) -> Diagnosis {
         if fits_evidence { self.help(text) } else { self }
-    }
-
-    /// Like [`help_if`](Self::help_if), for a cause in Raft if the first help is about the service,
-    /// or the other way around. It becomes the second help, and the terminal always shows it.
-    pub(crate) fn help_in_other_layer(mut self, fits_evidence: bool, text: &'static str) -> Self {
-        if fits_evidence {
-            self.help.insert(self.help.len().min(1), text);
-            self.has_help_for_both_layers = true;
-        }
-        self
     }
 
     /// Like [`help_if`](Self::help_if), for advice to persist the state before a crash. It is
@@ -234,7 +218,7 @@ impl fmt::Display for Diagnosis {
             lines.push(wrap_line("  note: ", note));
         }
         lines.push(wrap_line("  rule: ", self.rule));
-        for help in self.help.iter().take(MAX_HELP_LINES) {
+        for help in &self.help {
             lines.push(wrap_line("  help: ", help));
         }
         if let Some(layer) = self.layer {

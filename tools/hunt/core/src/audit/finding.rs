@@ -255,7 +255,7 @@ pub(super) fn lost_entry(
     };
     let is_overwritten = copy.at > entry.at;
     let has_snapshot = copy.size.snapshot > 0;
-    let has_handler_saved = is_saved_during_handler(copy, entry.at);
+    let has_handler_saved = !entry.is_as_leader && is_saved_during_handler(copy, entry.at);
     promise
         .into_finding(copy)
         .help_if(
@@ -292,7 +292,10 @@ pub(super) fn lost_entry(
             !is_overwritten && ends_with_older_entry,
             "if the log was truncated, check that the deleted entries are not restored",
         )
-        .help("check that RequestVote carries the index and term of the last entry")
+        .help_if(
+            !has_snapshot || !(has_impossible_last_term || ends_with_older_entry),
+            "check that RequestVote carries the index and term of the last entry",
+        )
 }
 
 /// Describes a cluster that the service audit restarted from copies of the persisted states, as if
@@ -428,15 +431,14 @@ impl RestartedCluster<'_> {
             )
             .note(EITHER_LAYER_NOTE.into())
             .help_if(self.has_snapshot(), CONSISTENT_SNAPSHOT_HELP)
-            .help_if(
-                replay == ReplayOutcome::Unknown,
-                "after a restart, Raft must apply every entry after the snapshot again",
-            )
             .help(
                 "reply to a PutAppend only after its own entry is applied, and execute it on every \
                  server unless it is a duplicate",
             )
-            .help("check that Raft commits an entry only when a majority has persisted it"),
+            .help(
+                "Raft must commit an entry only when a majority has persisted it, and after a \
+                 restart, apply every entry after the snapshot again",
+            ),
         }
     }
 

@@ -201,8 +201,7 @@ fn diagnose_voter_log(
             "in RequestVote, compare the last terms first, and the last indexes only if those are \
              equal",
         );
-    let diagnosis = add_possible_causes_of_lost_entry(diagnosis, analysis, voter, entry, answered)
-        .help(TRUNCATION_HELP);
+    let diagnosis = add_possible_causes_of_lost_entry(diagnosis, analysis, voter, entry, answered);
     Some(diagnosis)
 }
 
@@ -241,11 +240,10 @@ pub(crate) fn diagnose_lost_entry(
         .with_cause(cause.with_index(entry.index))
         .with_evidence(cite_required_entry(entry));
     add_possible_causes_of_lost_entry(diagnosis, analysis, server, entry, end)
-        .help_if(!has_restarted, TRUNCATION_HELP)
 }
 
 /// Adds each restart, snapshot or late AppendEntries in which `server` may have lost `entry` before
-/// time `end`.
+/// time `end`. This adds one help for a restart, and at most one other.
 pub(crate) fn add_possible_causes_of_lost_entry(
     diagnosis: Diagnosis,
     analysis: &Analysis<'_>,
@@ -262,23 +260,28 @@ pub(crate) fn add_possible_causes_of_lost_entry(
         entry.proof.kind,
         PrefixProofKind::CountedSelf | PrefixProofKind::AppliedAsLeader(_)
     );
+    let may_have_truncated = late_append.is_some() || restart.is_none();
     diagnosis
         .help_if(
             restart.is_some() && has_counted_itself,
-            "a leader may count its own copy of an entry only once it has persisted it",
+            "persist after every change to the log; a leader may count its own copy of an entry \
+             only once it has persisted it",
         )
-        .help_to_persist(restart.is_some(), PERSIST_ENTRIES_HELP)
-        .help_if(late_append.is_some(), TRUNCATION_HELP)
-        .with_context(late_append)
+        .help_to_persist(
+            restart.is_some() && !has_counted_itself,
+            PERSIST_ENTRIES_HELP,
+        )
         .help_if(
             snapshot.is_some(),
-            "in InstallSnapshot, keep the later entries if the log has the snapshot's last entry, \
-             and otherwise discard them; ignore a snapshot that commitIndex covers",
+            "in AppendEntries and InstallSnapshot, keep the later entries if the log matches the \
+             request, and discard them at a conflict; ignore a snapshot that commitIndex covers",
         )
+        .help_if(snapshot.is_none() && may_have_truncated, TRUNCATION_HELP)
         .help_if(
-            restart.is_some() && analysis.servers.has_snapshots,
+            snapshot.is_none() && !may_have_truncated && analysis.servers.has_snapshots,
             "with a snapshot, persist the current log and state in the same call",
         )
+        .with_context(late_append)
         .with_context(restart)
         .with_context(snapshot.map(RaftRpc::cite_reply))
 }

@@ -47,16 +47,16 @@ pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<
         .with_cause(Citation::of_conversion(second).with_index(index))
         .with_evidence(Citation::of_conversion(first).with_index(index))
         .help_if(
-            sim::SUPPORTED,
-            "run `make hunt LAB=2`, which tests Raft alone and can say more about the cause",
-        )
-        .help_if(
             analysis.servers.has_snapshots,
             "check how Raft converts log indexes to positions after it has trimmed the log",
         )
-        .help_in_other_layer(
+        .help_if(
             !are_from_apply_channel,
             "a restarted service may apply only the commands that it receives on the apply channel",
+        )
+        .help_if(
+            sim::SUPPORTED,
+            "run `make hunt LAB=2`, which tests Raft alone and can say more about the cause",
         )
         .with_layer(are_from_apply_channel.then_some(Layer::Raft));
     Some(diagnosis)
@@ -127,10 +127,7 @@ pub(super) fn find_rollback_to_old_snapshot(
              install any later one",
         )
         .help("send snapshots and entries on the apply channel from one thread, in index order")
-        .help_in_other_layer(
-            true,
-            "if your service is meant to ignore old snapshots, check that it does",
-        );
+        .help("if your service is meant to ignore old snapshots, check that it does");
     Some(diagnosis)
 }
 
@@ -154,13 +151,13 @@ fn diagnose_skip_at_start(
         .with_offender(server)
         .with_cause(jump.cite())
         .help_if(
+            has_snapshots,
+            "the service must receive and restore the snapshot before any later entry",
+        )
+        .help_if(
             !has_snapshots || restart.is_some(),
             "start lastApplied at the snapshot's index, or at 0 without one, and not at a \
              persisted lastApplied or commitIndex",
-        )
-        .help_in_other_layer(
-            has_snapshots,
-            "the service must receive and restore the snapshot before any later entry",
         )
         .with_context(restart);
     if has_snapshots {
@@ -243,7 +240,7 @@ fn diagnose_gap_in_unrecorded_entries(
         .with_evidence(Citation::of_conversion(previous).with_index(jump.last_applied))
         .with_context(Some(request))
         .help(CONSECUTIVE_ENTRIES_HELP)
-        .help_in_other_layer(true, EVERY_ENTRY_HELP)
+        .help(EVERY_ENTRY_HELP)
         .note(UNDECODED_ENTRY_NOTE.to_string())
 }
 
@@ -287,15 +284,14 @@ pub(super) fn diagnose_snapshot_gap(
             "the service must give Raft the index of the last entry that it has applied, and read \
              it under the same lock as the state",
         )
+        .help(
+            "check that Raft keeps each snapshot together with its own index, and sends it to the \
+             service before the entries that follow it",
+        )
         .help_if(
             restart.is_some(),
             "persist the snapshot and the trimmed log in one call, and after a restart, set \
              lastApplied to the snapshot's index",
-        )
-        .help_in_other_layer(
-            true,
-            "check that Raft keeps each snapshot together with its own index, and sends it to the \
-             service before the entries that follow it",
         )
         .with_context(restart)
 }

@@ -157,14 +157,16 @@ pub(super) fn diagnose_wrong_rejection(analysis: &Analysis<'_>, rpc: &RaftRpc) -
     let rule = "a follower rejects AppendEntries only for an older term or a mismatch at \
                 prevLogIndex (Figure 2, AppendEntries)";
     let other_vote = find_vote_for_rival(analysis, rpc);
+    let help = if other_vote.is_some() {
+        "accept the leader of the current term even as a candidate, and whatever votedFor is; \
+         check each other condition under which the handler replies false"
+    } else {
+        "check each condition under which the handler replies false"
+    };
     Diagnosis::new(summary, rule)
         .with_offender(follower)
         .with_cause(rpc.cite_reply())
-        .help_if(
-            other_vote.is_some(),
-            "accept the leader of the current term even as a candidate, and whatever votedFor is",
-        )
-        .help("check each condition under which the handler replies false")
+        .help(help)
         .with_context(other_vote)
 }
 

@@ -64,12 +64,13 @@ pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Opt
                 diagnosis.help("if the entry was kept, check why the handler replies false"),
             );
         }
-        let mut diagnosis =
+        let diagnosis =
             diagnose_wrong_rejection(input, rpc).with_evidence(cite_required_entry(entry));
-        if !has_survived_restart {
-            diagnosis =
-                add_possible_causes_of_lost_entry(diagnosis, input, follower, entry, answered);
-        }
-        Some(diagnosis.help(TRUNCATION_HELP).help(STORE_ENTRIES_HELP))
+        let diagnosis = if has_survived_restart {
+            diagnosis.help(TRUNCATION_HELP)
+        } else {
+            add_possible_causes_of_lost_entry(diagnosis, input, follower, entry, answered)
+        };
+        Some(diagnosis.help(STORE_ENTRIES_HELP))
     })
 }

@@ -24,6 +24,9 @@ const MIN_SLOW_BACKTRACKING_TIME: Duration = Duration::from_secs(2);
 /// How long the lab's tests wait for agreement on a command.
 const AGREEMENT_TIMEOUT: Duration = Duration::from_secs(10);
 
+const BACK_UP_HELP: &str =
+    "lower nextIndex on a rejection, but not below matchIndex + 1 (1 in a new term)";
+
 const FOLLOWER_HINT_HELP: &str =
     "if a rejection has a hint, check that the follower's hint leads to an earlier prevLogIndex";
 
@@ -228,10 +231,13 @@ fn add_last_next_index_advance(
             && (rpc.kind == RpcKind::Snapshot || rpc.may_have_succeeded_by(stuck.sent))
     });
     let last_index = progress.and_then(RaftRpc::last_index);
-    let diagnosis = match (progress, last_index) {
+    let has_snapshots = analysis.servers.has_snapshots;
+    match (progress, last_index) {
         (Some(rpc), Some(_)) if !rpc.has_reply => diagnosis
             .with_context(Some(rpc.cite_request()))
-            .help("send the snapshot again if the call fails"),
+            .help("send the snapshot again if the call fails")
+            .help(BACK_UP_HELP)
+            .help_if(has_snapshots, SEND_SNAPSHOT_HELP),
         (Some(rpc), Some(_)) => {
             let overstates = rpc.accepted_up_to > last_index && rpc.accepted_up_to >= stuck.index;
             diagnosis
@@ -250,14 +256,14 @@ fn add_last_next_index_advance(
                     "after a success, set matchIndex and nextIndex from the request that was \
                      sent, not from the leader's current log or snapshot",
                 )
+                .help(BACK_UP_HELP)
+                .help_if(has_snapshots && !overstates, SEND_SNAPSHOT_HELP)
         }
         _ => diagnosis
-            .help_if(analysis.servers.has_snapshots, SEND_SNAPSHOT_HELP)
+            .help_if(has_snapshots, SEND_SNAPSHOT_HELP)
+            .help(BACK_UP_HELP)
             .help(FOLLOWER_HINT_HELP),
-    };
-    diagnosis
-        .help("lower nextIndex on a rejection, but not below matchIndex + 1 (1 in a new term)")
-        .help_if(analysis.servers.has_snapshots, SEND_SNAPSHOT_HELP)
+    }
 }
 
 /// Finds a leader that lost seconds by decrementing `nextIndex` by only one per rejection.

@@ -88,7 +88,7 @@ fn check_reply(
         )
         .help_if(analysis.is_replaying(&handler), REPLAYED_ENTRY_HELP)
         .help_if(
-            restores.next().is_some(),
+            !attempt.entries.is_empty() && restores.next().is_some(),
             "a snapshot that covers the handler's index does not show that its request succeeded",
         )
         .help_if(

@@ -79,7 +79,7 @@ pub(super) fn diagnose_skipped_write(
                 .help_if(unrecorded.is_some(), CONSECUTIVE_ENTRIES_HELP)
                 .with_context(unrecorded)
                 .help_if(restart.is_some(), replay_help)
-                .help_in_other_layer(true, EVERY_ENTRY_HELP)
+                .help(EVERY_ENTRY_HELP)
         });
     diagnosis
         .with_evidence(Citation::of_conversion(next))

@@ -118,13 +118,13 @@ pub(super) fn find_stuck_handler(analysis: &ServiceAnalysis<'_, '_>) -> Option<D
             "give up when the term changes, or when another command is applied at the handler's \
              index",
         )
-        .help_if(new_term.is_none(), REGISTRATION_HELP)
-        .help_if(new_term.is_none() && has_caught_up, WAKEUP_HELP)
-        .help_in_other_layer(
+        .help_if(
             !has_caught_up,
             "check that Raft sends every committed entry on the apply channel, and that the apply \
-             loop keeps receiving them",
-        );
+             loop keeps receiving and applying them",
+        )
+        .help_if(new_term.is_none(), REGISTRATION_HELP)
+        .help_if(new_term.is_none() && has_caught_up, WAKEUP_HELP);
     if has_caught_up {
         return Some(diagnosis.blame_service(analysis, Layer::Server));
     }
