@@ -383,12 +383,12 @@ impl RestartedCluster<'_> {
         match replay {
             ReplayOutcome::SkippedFirstEntries => finding(
                 format!(
-                    "skipped entries. After a restart, server {server} never received the first \
-                     entries."
+                    "skipped entries. After a restart, server {server} did not decode the first \
+                     command."
                 ),
                 REPLAY_RULE,
             )
-            .note("it had no snapshot, but its service did not get the log's first command".into())
+            .note("it had no snapshot".into())
             .help(
                 "without a snapshot, start lastApplied at 0, and not at a persisted lastApplied \
                  or commitIndex",
@@ -457,7 +457,7 @@ impl RestartedCluster<'_> {
         };
         if has_own_entry {
             return finding(
-                "early reply. After a restart, a Get got a result from before its own entry.",
+                "early reply. After a restart, a Get missed an Append that a later Get returned.",
                 "a Get returns the value that its key has at the Get's own entry (sections 5.3 and \
                  8)",
             )
@@ -484,7 +484,7 @@ impl RestartedCluster<'_> {
     pub(super) fn repeated_append(&self, append: &AcknowledgedAppend) -> AuditFinding {
         self.finding_for_append(
             "apply an Append twice",
-            "repeated write. An Append took effect again after a restart.".to_string(),
+            "repeated write. After a restart, a Get returned an Append more than once.".to_string(),
             EXACTLY_ONCE_RULE,
             append,
             "A Get then returned a value that contains that Append more than once",
@@ -526,9 +526,9 @@ impl RestartedCluster<'_> {
     pub(super) fn no_answer(&self, timeout: Duration) -> AuditFinding {
         let server = self.leader_state.server;
         let finding = AuditFinding::new(
-            self.headline("stop the service"),
+            self.headline("leave a Get without a result"),
             server,
-            "no progress. The service does not answer after a restart.".to_string(),
+            "no progress. After a restart, a clerk's Get did not return.".to_string(),
             "the service makes progress whenever a majority is up and connected (section 2)",
         )
         .with_event(

@@ -152,8 +152,8 @@ fn diagnose_candidate_log(
         return Some(diagnose_lost_entry(analysis, candidate, cause, entry));
     }
     let summary = format!(
-        "wrong lastLogTerm. Server {candidate} requested votes with too old a \
-                           term for its log."
+        "wrong lastLogTerm. Server {candidate} sent a lastLogTerm below the term of its entry {}.",
+        entry.index
     );
     let restart = analysis.last_restart(candidate, entry.proof.at, vote.sent);
     let diagnosis = Diagnosis::new(summary, LAST_LOG_TERM_RULE)
@@ -176,21 +176,12 @@ fn diagnose_voter_log(
     let voter = vote.to;
     let cause = vote.cite_reply();
     let answered = vote.answered?;
-    let may_have_lost_entry = analysis
-        .last_restart(voter, entry.proof.at, answered)
-        .is_some();
-    let summary = if may_have_lost_entry {
-        format!(
-            "vote for an outdated log. Server {voter} lost entry {} in a restart, or misjudged the \
-             logs.",
-            entry.index
-        )
-    } else {
-        format!(
-            "vote for an outdated log. Server {voter} voted as if it lacked entry {}.",
-            entry.index
-        )
+    let index = entry.index;
+    let behavior = match analysis.last_restart(voter, entry.proof.at, answered) {
+        Some(_) => format!("had lost entry {index} in a restart"),
+        None => format!("lacked entry {index}"),
     };
+    let summary = format!("vote for an outdated log. Server {voter} voted as if it {behavior}.");
     let rule = "a server votes only for a candidate whose log is at least as up-to-date as its \
                 own (section 5.4.1)";
     let diagnosis = Diagnosis::new(summary, rule)
@@ -768,7 +759,8 @@ fn check_entry_restored_by_restart(
         return None;
     }
     let summary = format!(
-        "lost entry. After a restart, server {server} had an entry {index} that it had replaced."
+        "lost entry. After a restart, server {server} applied an entry {index} that it should have \
+         replaced."
     );
     let diagnosis = Diagnosis::new(summary, PERSIST_ENTRIES_RULE)
         .with_offender(server)

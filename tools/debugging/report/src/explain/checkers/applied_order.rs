@@ -39,8 +39,7 @@ pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<
     if may_be_later_copy(first) || may_be_later_copy(second) {
         return None;
     }
-    let summary =
-        format!("diverging logs. The servers received two different commands as entry {index}.");
+    let summary = format!("diverging logs. Two different commands were decoded as entry {index}.");
     let rule = "no two servers apply different entries at one index (State Machine Safety, Figure \
                 3)";
     let diagnosis = Diagnosis::new(summary, rule)
@@ -113,7 +112,7 @@ pub(super) fn find_rollback_to_old_snapshot(
         .filter_map(|restored| Some((restored, find_rollback(restored)?)))
         .min_by_key(|(restored, _)| restored.at)?;
     let summary = format!(
-        "old snapshot. Raft gave server {} a snapshot that was older than its state.",
+        "old snapshot. The service of server {} read a snapshot that was older than its state.",
         restored.server
     );
     let rule = "a server's state machine never goes back to an earlier index (Figure 2, State)";
@@ -263,7 +262,7 @@ fn diagnose_skip_after_snapshot(
         .with_evidence(Citation::of_conversion(restored))
         .with_evidence(jump.cite())
         .note(format!(
-            "the server that encoded the snapshot had received nothing after entry {last_applied}"
+            "the server that encoded the snapshot had decoded nothing after entry {last_applied}"
         ))
 }
 

@@ -257,8 +257,8 @@ pub(super) fn find_rejection_after_snapshot(analysis: &Analysis<'_>) -> Option<D
             return None;
         }
         let summary = format!(
-            "snapshot not installed. Server {follower} rejects the entries \
-                               right after its snapshot."
+            "snapshot not installed. Server {follower} kept rejecting AppendEntries right after \
+             its snapshot."
         );
         let rule = "unless its entry at lastIncludedIndex has lastIncludedTerm, a follower \
                     discards its whole log (Figure 13, steps 6 and 7)";
@@ -354,7 +354,8 @@ pub(super) fn find_stuck_follower(analysis: &Analysis<'_>) -> Option<Diagnosis> 
             return None;
         }
         let &RaftRpc { from, to, .. } = last;
-        let summary = format!("stuck follower. Server {to} never caught up with leader {from}.");
+        let summary =
+            format!("stuck follower. Server {to} kept rejecting AppendEntries from leader {from}.");
         let rule = "a leader retries AppendEntries until the follower's log matches its own \
                     (section 5.3)";
         let snapshot = requests.iter().rfind(|rpc| rpc.kind == RpcKind::Snapshot);

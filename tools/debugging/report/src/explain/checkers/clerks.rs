@@ -26,9 +26,9 @@ pub(super) fn find_reused_request_id(analysis: &ServiceAnalysis<'_, '_>) -> Opti
             "reused request ID. A Get had the ID of an earlier one, and got its old result."
         }
         _ if is_same_client => {
-            "reused request ID. A write was lost because it had the ID of an earlier one."
+            "reused request ID. A Get missed a write that had the ID of an earlier one."
         }
-        _ => "reused request ID. A write was lost because another clerk had used its ID.",
+        _ => "reused request ID. A Get missed a write whose ID another clerk had used.",
     };
     let later_write = find_write_after_rival_get(analysis, original, reuse);
     let cited = later_write.unwrap_or(original);
@@ -234,7 +234,7 @@ pub(super) fn find_clerk_never_trying_leader(
         .count();
     let reply_count = pending.count(reply_count);
 
-    let summary = "leader never tried. A clerk kept retrying the same servers.";
+    let summary = "leader never tried. A clerk's latest retries all went to other servers.";
     let rule = "a clerk tries another server after a timeout or a wrong-leader reply \
                         (section 8)";
     let diagnosis = Diagnosis::new(summary.to_string(), rule)

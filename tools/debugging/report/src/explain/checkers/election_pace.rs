@@ -9,8 +9,8 @@ use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// If a server starts two elections within this time, it did not wait for a timeout. With ten
-/// heartbeats a second, no working election timeout is this short.
+/// Two elections of one server within this time are too close together. With ten heartbeats a
+/// second, no working election timeout is this short.
 const MAX_HASTY_ELECTION_INTERVAL: Duration = Duration::from_millis(50);
 
 /// How many leaders must have been replaced after sending no heartbeats before that is reported as
@@ -34,7 +34,9 @@ pub(super) fn find_hasty_elections(analysis: &Analysis<'_>) -> Option<Diagnosis>
         let first = streak[0];
         let second = streak[1];
         let summary = format!(
-            "hasty elections. Server {server} started new elections without waiting for a timeout."
+            "hasty elections. Server {server} started election after election, at most {} ms \
+             apart.",
+            MAX_HASTY_ELECTION_INTERVAL.as_millis()
         );
         let rule = "a candidate resets its election timer when it starts an election (Figure 2, \
                     Candidates)";
@@ -97,14 +99,11 @@ pub(super) fn find_silent_leaders(analysis: &Analysis<'_>) -> Option<Diagnosis> 
         rpc.is_from_leader() && (rpc.from, rpc.to, rpc.term) == (from, from, last.term)
     };
     let own_request = analysis.rpcs.iter().rfind(is_own_request);
-    let summary = match own_request {
-        Some(_) => format!(
-            "missing heartbeats. Server {from} fell silent after it handled its own request."
-        ),
-        None => {
-            format!("missing heartbeats. Leader {from} was silent until server {to} timed out.")
-        }
+    let behavior = match own_request {
+        Some(_) => format!("called itself, and stopped sending to server {to}"),
+        None => format!("stopped sending to server {to}, which then started an election"),
     };
+    let summary = format!("missing heartbeats. Leader {from} {behavior}.");
     let rule = "an idle leader keeps sending heartbeats, to prevent elections (Figure 2, Leaders)";
     let diagnosis = Diagnosis::new(summary, rule)
         .with_offender(from)

@@ -9,7 +9,6 @@ use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::running_max::RunningMax;
-use crate::analysis::text::format_time;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -72,8 +71,9 @@ pub(super) fn find_leader_ignoring_newer_term(analysis: &Analysis<'_>) -> Option
         }
         ignored.later_request_count += 1;
         if ignored.later_request_count >= MIN_REPEATED_RPCS {
-            let summary =
-                format!("no step-down. Server {leader} remained leader after it saw a newer term.");
+            let summary = format!(
+                "no step-down. Server {leader} kept sending as leader after it saw a newer term."
+            );
             let rule = "a server that sees a newer term adopts it and becomes a follower (Figure \
                         2, All Servers)";
             let diagnosis = Diagnosis::new(summary, rule)
@@ -139,8 +139,8 @@ pub(super) fn find_candidate_stuck_in_term(analysis: &Analysis<'_>) -> Option<Di
             continue;
         }
         let summary = format!(
-            "stuck candidate. Server {candidate} kept requesting votes without \
-                               starting a new term."
+            "stuck candidate. Server {candidate} kept requesting votes in term {term} for {:.1} s.",
+            (rpc.sent - first.sent).as_secs_f64()
         );
         let rule = "a candidate whose election times out increments its term (Figure 2, \
                     Candidates)";
@@ -267,7 +267,8 @@ fn diagnose_if_blocking(
                     && (ended..ended + SIMULTANEOUS_SEND_WINDOW).contains(&next.sent)
             })
     };
-    was_blocked.then(|| diagnose_blocking_rpc(rpc, ended))
+    let silent_until = next.map_or(ended, |next| next.sent.min(ended));
+    was_blocked.then(|| diagnose_blocking_rpc(rpc, silent_until))
 }
 
 /// Finds servers that never have two RPCs in flight, although one call took long enough to matter.
@@ -297,21 +298,18 @@ pub(super) fn find_servers_without_parallel_rpcs(analysis: &Analysis<'_>) -> Opt
     Some(diagnose_blocking_rpc(rpc, end_time(rpc)))
 }
 
-/// Explains that the sender of `rpc` did nothing else until the call ended at `ended`.
-fn diagnose_blocking_rpc(rpc: &RaftRpc, ended: Duration) -> Diagnosis {
+/// Explains that the sender of `rpc` waited for its reply, and sent nothing else, until `time`.
+fn diagnose_blocking_rpc(rpc: &RaftRpc, time: Duration) -> Diagnosis {
     let from = rpc.from;
     let summary = format!(
-        "sequential RPCs. Server {from} waited for one reply before it \
-                           contacted the others."
+        "sequential RPCs. Server {from} sent no other request for {:.1} s while it waited for a \
+         reply.",
+        time.saturating_sub(rpc.sent).as_secs_f64()
     );
     let rule = "servers send RPCs in parallel, because a reply may never come (section 5.1)";
     Diagnosis::new(summary, rule)
         .with_offender(from)
         .with_cause(rpc.cite_request())
-        .note(format!(
-            "it sent nothing else while it waited for the reply, until {}",
-            format_time(ended)
-        ))
         .help(
             "make each call on its own thread, without holding the lock, and act on each reply \
                as it arrives",
@@ -345,7 +343,10 @@ pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option
     }
 
     let from = first.from;
-    let summary = format!("no leader. Server {from} won an election but never acted as leader.");
+    let summary = format!(
+        "no leader. Server {from} won the election of term {}, but sent no AppendEntries in it.",
+        first.term?
+    );
     let rule = "a candidate becomes leader once a majority, including itself, has voted for it \
                 (section 5.2)";
     let diagnosis = Diagnosis::new(summary, rule)
@@ -616,8 +617,7 @@ pub(super) fn find_missing_timer_reset(analysis: &Analysis<'_>) -> Option<Diagno
     let server = vote.from;
 
     let summary = format!(
-        "needless election. Server {server} started an election right after a \
-                           heartbeat."
+        "needless election. Server {server} started an election right after it got AppendEntries."
     );
     let rule = "a follower starts an election only after a whole timeout without AppendEntries \
                 from the leader (Figure 2, Followers)";

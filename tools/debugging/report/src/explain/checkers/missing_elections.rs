@@ -73,8 +73,8 @@ fn diagnose_idle_server(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
     }
 
     let summary = format!(
-        "no timeout. Server {server} requested no votes for {:.1} s, and no leader reached a \
-         majority.",
+        "no timeout. Server {server} requested no votes for {:.1} s, and in the end no leader \
+         had a majority.",
         idle_time.as_secs_f64()
     );
     let rule =

@@ -126,8 +126,8 @@ fn check_leader_backs_up(analysis: &Analysis<'_>, requests: &[&RaftRpc]) -> Opti
 
     let &RaftRpc { from, to, .. } = *first;
     let summary = format!(
-        "nextIndex not decremented. Leader {from} never backed up for server \
-                           {to}."
+        "nextIndex not decremented. Leader {from} did not back up, although server {to} kept \
+         rejecting."
     );
     let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
         .with_offender(from)
@@ -179,8 +179,8 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
                 return None;
             }
             let summary = format!(
-                "inconsistent replies. Server {to} accepted a heartbeat, but rejects the \
-                         entries."
+                "inconsistent replies. Server {to} accepted a heartbeat, but then denied that its \
+                 log matched."
             );
             let rule = "the consistency check applies to heartbeats too (Figure 2, AppendEntries, \
                         step 2)";
@@ -207,7 +207,8 @@ pub(super) fn find_repeatedly_rejected_append(analysis: &Analysis<'_>) -> Option
         }
         // The leader may be following a wrong hint, so neither side is the offender.
         let summary = format!(
-            "no progress. One request of leader {from} was rejected by server {to} again and again."
+            "no progress. One prevLogIndex of leader {from} was rejected by server {to} again and \
+             again."
         );
         let diagnosis = Diagnosis::new(summary, BACK_UP_RULE)
             .with_cause(first.cite_result())
@@ -675,8 +676,9 @@ pub(super) fn find_wrong_start_index(analysis: &Analysis<'_>) -> Option<Diagnosi
             return None;
         }
         let summary = format!(
-            "wrong index. Server {} returned an index from `start` that was not the entry's.",
-            start.server
+            "wrong index. `start` on server {} returned index {}, but the command was applied \
+             at {}.",
+            start.server, start.index, apply.index
         );
         let rule = "`start` returns the entry's log index, and the first index is 1 (Figure 2, \
                     State)";

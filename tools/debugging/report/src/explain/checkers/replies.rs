@@ -44,15 +44,17 @@ fn check_reply(
     if !needs_entry || !traced.has_all_entries || !traced.entries().all(is_outstanding) {
         return None;
     }
+    let noun = if is_write { "write" } else { "Get" };
     if !analysis.is_reported_success(attempt) {
         // An earlier reply, which the recording lacks, may have shown what this one means.
         let covers = |source| analysis.covers(source, TEST_START);
         if !(request.has_unusual_reply || covers(Source::Requests) && covers(Source::Entries)) {
             return None;
         }
-        let summary =
-            "early return. A clerk returned from a write whose entry its server had not received.";
-        let diagnosis = Diagnosis::new(summary.to_string(), RETRY_RULE)
+        let summary = format!(
+            "early return. A clerk returned from a {noun} whose entry its server had not applied."
+        );
+        let diagnosis = Diagnosis::new(summary, RETRY_RULE)
             .with_cause(Citation::of_operation(traced.operation))
             .with_evidence(handler.reply)
             .help(
@@ -67,11 +69,11 @@ fn check_reply(
             || analysis.covers(Source::Entries, traced.operation.call.at));
     let summary = if is_write && is_uncommitted {
         format!(
-            "early acknowledgment. Server {server} acknowledged a write that was not committed."
+            "early acknowledgment. Server {server} acknowledged a write that was not known to be \
+             committed."
         )
     } else {
-        let noun = if is_write { "write" } else { "Get" };
-        format!("early reply. Server {server} answered a {noun} before it received its entry.")
+        format!("early reply. Server {server} answered a {noun} before it applied its entry.")
     };
     let logs = analysis.applied_logs();
     let period = handler.arrived..=handler.answered;

@@ -39,7 +39,7 @@ pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Optio
     {
         return None;
     }
-    Some(diagnose_unrestored_snapshot(snapshot).with_evidence(jump.cite()))
+    Some(diagnose_unrestored_snapshot(snapshot, at).with_evidence(jump.cite()))
 }
 
 /// Explains that a server skipped the write in `entry`. It applied the later command `next` without
@@ -54,19 +54,24 @@ pub(super) fn diagnose_skipped_write(
         .incarnation_start_time(server, next.at)
         .unwrap_or_default();
     let index = entry.index;
-    let snapshot = acknowledged_snapshots(analysis, server, started)
+    let logs = analysis.applied_logs();
+    let last_restore = logs.snapshots_restored_by(server, started, next.at).last();
+    let since = last_restore.map_or(started, |restored| restored.at);
+    let snapshot = acknowledged_snapshots(analysis, server, since)
         .find(|rpc| rpc.has_arrived_by(next.at) && index.is_some() && rpc.index >= index);
     if snapshot.is_none()
-        && let Some(diagnosis) = diagnose_write_after_snapshot(analysis, started, next)
+        && let Some(restored) = last_restore
+        && let Some(diagnosis) = diagnose_write_after_snapshot(analysis, restored, next)
     {
         return diagnosis;
     }
     let restart = analysis.last_restart(server, entry.call.at, next.at);
     let diagnosis = snapshot
-        .map(diagnose_unrestored_snapshot)
+        .map(|snapshot| diagnose_unrestored_snapshot(snapshot, next.at))
         .unwrap_or_else(|| {
+            let subject = restart.map_or("Server", |_| "After its restart, server");
             let summary = format!(
-                "skipped entries. Server {server} decoded later commands, but not a completed \
+                "skipped entries. {subject} {server} decoded later commands, but not a completed \
                  write."
             );
             let unrecorded =
@@ -86,18 +91,14 @@ pub(super) fn diagnose_skipped_write(
         .with_context(restart)
 }
 
-/// Explains a skipped write if `next` is the first command after a snapshot that the server, which
-/// last started at `started`, restored.
+/// Explains a skipped write if `next` is the first command after the `restored` snapshot.
 fn diagnose_write_after_snapshot(
     analysis: &ServiceAnalysis<'_, '_>,
-    started: Duration,
+    restored: &ServiceEvent,
     next: &ServiceEvent,
 ) -> Option<Diagnosis> {
     let server = next.server;
     let logs = analysis.applied_logs();
-    let restored = logs
-        .snapshots_restored_by(server, started, next.at)
-        .last()?;
     let first = logs
         .commands_applied_by(server)
         .find(|command| command.at >= restored.at)?;
@@ -147,12 +148,9 @@ pub(super) fn find_stall_after_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> O
     {
         return None;
     }
-    let diagnosis = diagnose_unrestored_snapshot(snapshot)
+    let diagnosis = diagnose_unrestored_snapshot(snapshot, analysis.end)
         .with_evidence(commit.cite_request())
-        .note(format!(
-            "by {}, its service had read neither that snapshot nor any later entry",
-            format_time(analysis.end)
-        ))
+        .note("it had not decoded any later entry either".to_string())
         .help("check that neither Raft's applier nor the service's apply loop is blocked");
     Some(diagnosis)
 }
@@ -175,10 +173,11 @@ fn acknowledged_snapshots<'a>(
     })
 }
 
-fn diagnose_unrestored_snapshot(snapshot: &RaftRpc) -> Diagnosis {
+fn diagnose_unrestored_snapshot(snapshot: &RaftRpc, time: Duration) -> Diagnosis {
     let summary = format!(
-        "snapshot not restored. Server {} acknowledged a snapshot that its service never read.",
-        snapshot.to
+        "snapshot not restored. Server {} got a snapshot that its service had not read by {}.",
+        snapshot.to,
+        format_time(time)
     );
     Diagnosis::new(summary, RESTORE_RULE)
         .with_offender(snapshot.to)

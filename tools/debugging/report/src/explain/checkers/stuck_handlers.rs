@@ -95,9 +95,11 @@ pub(super) fn find_stuck_handler(analysis: &ServiceAnalysis<'_, '_>) -> Option<D
         .last()
         .is_some_and(|last| last.index == highest_index);
 
-    let summary = format!(
-        "stuck handler. Server {server} kept a request waiting that could not make progress."
-    );
+    let situation = match committed {
+        Some(_) => "although its entry was committed",
+        None => "that could not make progress",
+    };
+    let summary = format!("stuck handler. Server {server} kept a request waiting {situation}.");
     let rule =
         "a handler returns once its entry is applied, or can no longer be applied (section 8)";
     let diagnosis = Diagnosis::new(summary, rule)
