@@ -280,20 +280,12 @@ pub(super) fn lost_entry(
         .help_if(
             is_overwritten,
             "in the AppendEntries handler, delete the first entry whose term conflicts and all \
-             that follow it, and no others",
+             that follow it, and no others; there and in `start`, check the term under the lock \
+             that guards the change",
         )
         .help_if(has_snapshot, SNAPSHOT_SUFFIX_HELP)
         .help_if(
-            is_overwritten && ends_with_older_entry,
-            "in `start` and in the AppendEntries handler, check the term and add entries under one \
-             lock",
-        )
-        .help_if(
-            !is_overwritten && ends_with_older_entry,
-            "if the log was truncated, check that the deleted entries are not restored",
-        )
-        .help_if(
-            !has_snapshot || !(has_impossible_last_term || ends_with_older_entry),
+            !has_impossible_last_term,
             "check that RequestVote carries the index and term of the last entry",
         )
 }

@@ -23,7 +23,7 @@ const PERSIST_ENTRIES_RULE: &str =
     "a server persists its log before it acknowledges or commits entries (Figure 2, State)";
 
 const PERSIST_ENTRIES_HELP: &str =
-    "persist after every change to the log, before you release the lock";
+    "persist after every change to the log, before you reply or count the leader's own copy";
 
 const KEEP_ENTRIES_RULE: &str = "a server removes an entry only if it conflicts with a leader's \
                                  (Figure 2, AppendEntries, step 3)";
@@ -247,21 +247,9 @@ pub(crate) fn add_possible_causes_of_lost_entry(
         .last_installed_snapshot(server, end)
         .filter(|snapshot| snapshot.answered > Some(entry.proof.at));
     let late_append = find_late_append(analysis, server, entry, end);
-    let has_counted_itself = matches!(
-        entry.proof.kind,
-        PrefixProofKind::CountedSelf | PrefixProofKind::AppliedAsLeader(_)
-    );
     let may_have_truncated = late_append.is_some() || restart.is_none();
     diagnosis
-        .help_if(
-            restart.is_some() && has_counted_itself,
-            "persist after every change to the log; a leader may count its own copy of an entry \
-             only once it has persisted it",
-        )
-        .help_to_persist(
-            restart.is_some() && !has_counted_itself,
-            PERSIST_ENTRIES_HELP,
-        )
+        .help_to_persist(restart.is_some(), PERSIST_ENTRIES_HELP)
         .help_if(
             snapshot.is_some(),
             "in AppendEntries and InstallSnapshot, keep the later entries if the log matches the \

@@ -52,13 +52,8 @@ pub(super) fn find_rejected_matching_append(input: &CheckerInput<'_, '_>) -> Opt
                 && vote.index_term >= Some(entry.term)
         });
         // A rejection after a restart is right if the entry was not persisted.
-        if !has_survived_restart && entry.proof.incarnation < incarnation {
-            let diagnosis = diagnose_lost_entry(input, follower, rpc.cite_reply(), entry);
-            return Some(
-                diagnosis.help("if the entry was persisted, check why the handler replies false"),
-            );
-        }
-        if find_late_append(input, follower, entry, answered).is_some() {
+        let may_be_unpersisted = !has_survived_restart && entry.proof.incarnation < incarnation;
+        if may_be_unpersisted || find_late_append(input, follower, entry, answered).is_some() {
             let diagnosis = diagnose_lost_entry(input, follower, rpc.cite_reply(), entry);
             return Some(
                 diagnosis.help("if the entry was kept, check why the handler replies false"),

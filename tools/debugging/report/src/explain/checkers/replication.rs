@@ -237,8 +237,7 @@ fn add_last_next_index_advance(
         (Some(rpc), Some(_)) if !rpc.has_reply => diagnosis
             .with_context(Some(rpc.cite_request()))
             .help("send the snapshot again if the call fails")
-            .help(BACK_UP_HELP)
-            .help_if(has_snapshots, SEND_SNAPSHOT_HELP),
+            .help(BACK_UP_HELP),
         (Some(rpc), Some(_)) => {
             let overstates = rpc.accepted_up_to > last_index && rpc.accepted_up_to >= stuck.index;
             diagnosis
