@@ -180,8 +180,8 @@ fn substitute_counter(body: &str, round: i64) -> String {
 fn parse_service_event(at: Duration, words: &[&str]) -> ServiceEvent {
     let (type_name, line) = match words[0] {
         "executes" => ("Op", 10),
-        "encodes" => ("Snapshot", 20),
-        _ => ("Snapshot", 30),
+        "encodes" => ("(kv::Values, kv::Table<u64>)", 20),
+        _ => ("(kv::Values, kv::Table<u64>)", 30),
     };
     ServiceEvent {
         at,

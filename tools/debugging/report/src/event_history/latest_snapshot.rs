@@ -65,7 +65,7 @@ mod tests {
             (in_lab_2, "server 0 was asked for snapshot(7)"),
             (
                 in_lab_3,
-                "server 0's service encoded a value of type Snapshot",
+                "server 0's service encoded a value of type (Values, Table<u64>)",
             ),
         ] {
             let mut recording = recording_from_script(script);

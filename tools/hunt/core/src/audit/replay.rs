@@ -103,16 +103,13 @@ pub(super) fn describe_decoded_since(server: usize, time: Duration) -> String {
     let type_names = harness::record::with_cluster_events(|events| {
         let events = events.service_events.iter();
         let decoded = events.filter(|e| e.server == server && !e.is_encoding && e.at >= time);
-        Vec::from_iter(decoded.map(|event| event.type_name))
+        Vec::from_iter(decoded.map(ServiceEvent::short_type_name))
     });
     if type_names.is_empty() {
         return "nothing".to_string();
     }
-    let runs = type_names.chunk_by(|one, next| one == next).map(|run| {
-        let (path, _) = run[0].split_once('<').unwrap_or((run[0], ""));
-        let name = path.rsplit("::").next().unwrap_or(path);
-        format!("{} {name}", run.len())
-    });
+    let runs = type_names.chunk_by(|one, next| one == next);
+    let runs = runs.map(|run| format!("{} {}", run.len(), run[0]));
     Vec::from_iter(runs).join(", ")
 }
 
