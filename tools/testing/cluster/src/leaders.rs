@@ -34,8 +34,8 @@ impl AnyCluster {
             .iter()
             .map(|node| node.server.clone())
             .collect();
-        servers.iter().position(|server| match server {
-            Some(server) => matches!(self.driver.state(&server.handle), (_, true)),
+        (0..servers.len()).find(|&i| match &servers[i] {
+            Some(server) => on_server(i, || self.driver.state(&server.handle)).1,
             None => false,
         })
     }

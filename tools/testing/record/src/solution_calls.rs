@@ -3,6 +3,7 @@
 
 use crate::clock::elapsed;
 use crate::recording::lock;
+use crate::server_calls::current_server;
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ struct PendingCalls {
 struct PendingCall {
     id: u64,
     function: &'static str,
+    server: Option<usize>,
     began_at: Duration,
 }
 
@@ -34,6 +36,7 @@ pub fn begin_solution_call(function: &'static str) -> u64 {
         calls.oldest_first.push(PendingCall {
             id,
             function,
+            server: current_server(),
             began_at: elapsed(),
         });
         id
@@ -50,5 +53,15 @@ pub fn oldest_solution_call() -> Option<(&'static str, Duration)> {
     with_calls(|calls| {
         let call = calls.oldest_first.first()?;
         Some((call.function, call.began_at))
+    })
+}
+
+/// Like [`oldest_solution_call`], with a phrase such as "`start` on server 1".
+pub fn describe_oldest_solution_call() -> Option<(String, Duration)> {
+    with_calls(|calls| {
+        let call = calls.oldest_first.first()?;
+        let place = call.server.map(|server| format!(" on server {server}"));
+        let phrase = format!("`{}`{}", call.function, place.unwrap_or_default());
+        Some((phrase, call.began_at))
     })
 }

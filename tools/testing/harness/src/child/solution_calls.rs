@@ -37,13 +37,13 @@ pub fn call_solution<T>(function: &'static str, f: impl FnOnce() -> T) -> T {
 
 /// Returns a line about the oldest call that has been pending for at least `min_time`.
 pub(super) fn describe_stuck_call(min_time: Duration) -> Option<String> {
-    let (function, began_at) = record::oldest_solution_call()?;
+    let (call, began_at) = record::describe_oldest_solution_call()?;
     let pending_time = record::elapsed().saturating_sub(began_at);
     if pending_time < min_time {
         return None;
     }
     Some(format!(
-        "  the test has waited {} s for `{function}`, which must return quickly\n",
+        "  the test has waited {} s for {call}, which must return quickly\n",
         pending_time.as_secs()
     ))
 }

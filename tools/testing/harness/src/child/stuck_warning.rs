@@ -120,10 +120,10 @@ pub(super) fn current_stuck_call() -> Option<String> {
 
 /// Names a call that has been pending since `cutoff`, if there is one.
 fn find_stuck_call(cutoff: Duration) -> Option<String> {
-    if let Some((function, began_at)) = record::oldest_solution_call()
+    if let Some((call, began_at)) = record::describe_oldest_solution_call()
         && began_at <= cutoff
     {
-        return Some(format!("a call of `{function}`"));
+        return Some(format!("a call of {call}"));
     }
     // One clerk may be cut off for a long time, so it is stuck only if the others have been idle
     // for half of that time too.
