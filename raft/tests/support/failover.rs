@@ -30,7 +30,7 @@ impl Config {
         }
         if let Err(servers) = result {
             panic!(
-                "no leader was elected, but a majority must replace its leader\n  \
+                "no leader was seen, but a majority must replace its leader\n  \
                  servers {servers:?} could reach each other for {} s",
                 FAILOVER_TIMEOUT.as_secs()
             );
