@@ -52,19 +52,22 @@ pub(super) fn add_pending_work_to_appendix(failure: &mut Failure) {
 }
 
 /// Adds any storm and the threads that matter to the message, and the others to its appendix.
-pub(super) fn add_threads(failure: &mut Failure, threads: &LiveThreads) {
+/// Returns the note on the threads that may be idle, for a failure that gets no diagnosis.
+pub(super) fn add_threads(failure: &mut Failure, threads: &LiveThreads) -> String {
     let since = record::elapsed().saturating_sub(MIN_STUCK_TIME);
     if is_idle_since(since) {
         failure.add_note(&describe_storm(since).unwrap_or_default());
     }
-    let dump = list_threads(threads);
+    let mut dump = list_threads(threads);
     if warning::has_shown(&dump) {
         failure.add_note("Threads: as in the warning above");
         add_to_appendix(failure, &dump.shown);
+        dump.maybe_idle.clear();
     } else {
         failure.add_note(dump.shown.trim_end());
     }
     add_to_appendix(failure, &dump.omitted);
+    dump.maybe_idle.trim_end().to_string()
 }
 
 /// Returns the lines about any storm and the blocked threads, for a test that has just waited for

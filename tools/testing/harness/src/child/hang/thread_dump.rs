@@ -32,7 +32,9 @@ pub(super) struct AwaitedServer {
 #[derive(Default)]
 pub(super) struct ThreadDump {
     pub(super) shown: String,
-    /// The lines of the threads that `shown` lists only briefly or not at all.
+    /// The lines after `shown`, for the threads that may be idle. A diagnosis makes them needless.
+    pub(super) maybe_idle: String,
+    /// The lines of the threads that the two above list only briefly or not at all.
     pub(super) omitted: String,
     /// Where the threads of `shown` wait. Unlike their number, this stays the same during a hang.
     pub(super) places: BTreeSet<String>,
@@ -73,12 +75,13 @@ impl ThreadDump {
             dump.omitted
                 .extend(queue.iter().map(|l| format!("  {l}\n")));
         }
-        dump.shown += &list_briefly("on a channel, condition variable or timer", &waiting);
         dump.shown += &list_briefly("others", &others);
-        if !dump.shown.is_empty() {
-            dump.shown.insert_str(0, "Threads:\n");
+        dump.maybe_idle = list_briefly("on a channel, condition variable or timer", &waiting);
+        let parts = [&mut dump.shown, &mut dump.maybe_idle];
+        if let Some(first) = parts.into_iter().find(|part| !part.is_empty()) {
+            first.insert_str(0, "Threads:\n");
             if crashed_count > 0 {
-                dump.shown += &format!("  of crashed servers: {crashed_count}\n");
+                *first += &format!("  of crashed servers: {crashed_count}\n");
             }
         }
         dump

@@ -45,7 +45,8 @@ pub(in crate::child) fn print_threads(print: impl FnOnce(&str) -> bool) {
         return;
     }
     let dump = list_threads(&LiveThreads::capture());
-    if print(&dump.shown) && !dump.shown.is_empty() {
+    let text = dump.shown.clone() + &dump.maybe_idle;
+    if print(&text) && !text.is_empty() {
         SHOWN.get_or_init(|| Hang::new(&dump));
     }
 }
