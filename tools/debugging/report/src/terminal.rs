@@ -169,12 +169,14 @@ fn format_events(history: &EventHistory, events: &[&Event]) -> String {
     text
 }
 
-/// Returns the line above the events, which explains the notation that they use.
+/// Returns the line above the events, which explains the notation that they use. Its time is where
+/// the count of omitted events starts, and older events may be listed too.
 fn format_heading(history: &EventHistory, events: &[&Event]) -> String {
     let mut heading = EVENTS_HEADING.to_string();
+    let mut since = String::new();
     if let Some(subject) = history.subject {
-        let begin = format_time(subject.begin);
-        heading += &format!(" on server {}, from {begin}", subject.server);
+        heading += &format!(" on server {}", subject.server);
+        since = format!(" since {}", format_time(subject.begin));
     }
     let mut remarks = Vec::new();
     if events.iter().any(|event| event.is_evidence) {
@@ -185,9 +187,9 @@ fn format_heading(history: &EventHistory, events: &[&Event]) -> String {
         remarks.push("2/1 is index/term".to_string());
     }
     match history.count_omitted(events) {
-        Count::Exactly(0) => {}
-        Count::Exactly(count) => remarks.push(format!("{count} left out")),
-        Count::AtLeast(count) => remarks.push(format!("{count}+ left out")),
+        Count::Exactly(0) if since.is_empty() => {}
+        Count::Exactly(count) => remarks.push(format!("{count} left out{since}")),
+        Count::AtLeast(count) => remarks.push(format!("{count}+ left out{since}")),
     }
     if !remarks.is_empty() {
         heading += &format!(" ({})", remarks.join("; "));
