@@ -1,6 +1,6 @@
 //! The rows of a trace, which show an operation's requests and what the servers did with them.
 
-use super::{Row, TEXT_END_CHARS, threads::locate_thread};
+use super::{Row, threads::locate_thread};
 use crate::analysis::citation::CitableRpc;
 use crate::analysis::coverage::Count;
 use crate::analysis::facts::Role;
@@ -119,8 +119,11 @@ pub(super) fn describe_briefly(
     let numbers = number_last_attempts(traced, cited);
     let mut shown = Vec::from_iter(&traced.attempts);
     shown.retain(|one| one.has_other_result || numbers.contains(&one.request.number));
-    let shows_return =
-        shown.iter().any(|one| one.has_other_result) || traced.final_attempt().is_none();
+    // The row of a reply has only the ends of a long value, or none of it.
+    let result = traced.operation.returned_value().unwrap_or_default();
+    let shows_return = shown.iter().any(|one| one.has_other_result)
+        || traced.final_attempt().is_none()
+        || result.trim_matches('"').len() > MAX_VALUE_CHARS;
 
     let unlisted_count = traced.attempts.len() - shown.len();
     let mut rows = vec![call_row(traced, called, unlisted_count)];
@@ -153,7 +156,7 @@ pub(super) fn describe_attempt(
 /// Returns the row for the return of an operation, unless it is pending.
 fn return_row(traced: &OperationTrace<'_>) -> Option<Row> {
     let text = match traced.operation.returned_value() {
-        Some(value) => format!("returned {}", shorten(value, TEXT_END_CHARS)),
+        Some(value) => format!("returned {value}"),
         None => "returned".to_string(),
     };
     Some(clerk_row(traced, return_time(traced.operation)?, text))
@@ -270,9 +273,11 @@ fn describe_outcome(
             let reply = rpc.and_then(|rpc| rpcs.describe_reply(rpc));
             let reply = without_struct_name(reply.as_deref().unwrap_or("(not recorded)"));
             // The recording has only the start of a long reply.
-            let is_cut_off = reply.starts_with('{') && !reply.ends_with('}');
-            let end = if is_cut_off { " }" } else { "" };
-            format!("replied {}{end}", shorten_values(&reply))
+            let reply = match reply.strip_suffix("...") {
+                Some(start) if start.starts_with('{') => format!("{start}(too long) }}"),
+                _ => reply,
+            };
+            format!("replied {}", shorten_values(&reply))
         }
     };
     let mut own_id = request.id_fields.clone().unwrap_or_default();
