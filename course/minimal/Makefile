@@ -50,7 +50,8 @@ debug: PACKAGE = $(firstword $(subst /, ,$(shell grep -lwF 'fn $(TEST)' *raft/te
 debug: BUILD_TESTS += $(foreach crate,raft kvraft,$(foreach setting,opt-level=0 debug=true, \
   --config profile.dev.package.$(crate).$(setting)))
 debug:
-	$(if $(and $(TEST),$(PACKAGE)),,$(error give the whole name of a test, as in: make debug TEST=test_basic_3a))
+	$(if $(and $(TEST),$(PACKAGE)),,$(error \
+	  give the whole name of a test, as in: make debug TEST=test_basic_3a))
 	$(if $(DEBUGGER),,$(error install gdb or lldb first))
 	@$(BUILD_TESTS)
 	@echo "Type run. To see where each thread is, press Ctrl-C and type stacks."
@@ -83,7 +84,7 @@ handin:
 	  printf '  %s\n' $$others; \
 	  echo 'help: replace `mod NAME;` with `mod NAME { ... }`, with the text of its file inside'; \
 	  echo 'help: lib.rs is not submitted, so move a module from there to raft.rs or common.rs,'; \
-	  echo '  as `pub mod NAME { ... }`. Its path is then `crate::raft::NAME` or `crate::common::NAME`.'; \
+	  echo '  as `pub mod NAME { ... }`. Call it `crate::raft::NAME` or `crate::common::NAME`.'; \
 	} >&2; exit 1; fi
 	@mkdir -p "$(GIVEN_DIR)" && tar -xzf $(GIVEN_ARCHIVE) -C "$(GIVEN_DIR)"
 	@changed=$$(tar -tzf $(GIVEN_ARCHIVE) | grep -vxF $(addprefix -e ,$(STUDENT_FILES) Cargo.lock) | \

@@ -24,7 +24,7 @@ pub fn begin_test(title: &str) {
     });
 }
 
-/// Undoes any [`mark_passed`](crate::mark_passed), because the test goes on with another cluster or title.
+/// Undoes any [`mark_passed`](crate::mark_passed), because the test goes on to another phase.
 #[doc(hidden)]
 pub fn resume_test() {
     sim::unsimulated(|| {
