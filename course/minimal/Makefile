@@ -41,6 +41,7 @@ test:
 	cargo test --workspace --no-fail-fast
 
 # Without optimization, a debugger can show every variable. It stops where the test ends or fails.
+# RUST_MIN_STACK is the runner's DEEP_STACK_BYTES, because no parent process sets it here.
 FIND = $(shell command -v $(1))
 DEBUGGER = $(if $(call FIND,gdb),$(or $(call FIND,rust-gdb),gdb),$(call FIND,lldb))
 GDB_OPTIONS = -q -ex 'set print thread-events off' -ex 'set breakpoint pending on' \
