@@ -41,7 +41,7 @@ test:
 	cargo test --workspace --no-fail-fast
 
 # Without optimization, a debugger can show every variable. It stops where the test ends or fails.
-# RUST_MIN_STACK is the runner's DEEP_STACK_BYTES, because no parent process sets it here.
+# RUST_MIN_STACK is labrpc's ORDINARY_STACK_BYTES, because no parent process sets it here.
 FIND = $(shell command -v $(1))
 DEBUGGER = $(if $(call FIND,gdb),$(or $(call FIND,rust-gdb),gdb),$(call FIND,lldb))
 GDB_OPTIONS = -q -ex 'set print thread-events off' -ex 'set breakpoint pending on' \
@@ -56,7 +56,7 @@ debug:
 	$(if $(DEBUGGER),,$(error install gdb or lldb first))
 	@$(BUILD_TESTS)
 	@echo "Type run. To see where each thread is, press Ctrl-C and type stacks."
-	@LAB_TEST_PROCESS=debugger RUST_MIN_STACK=536870912 \
+	@LAB_TEST_PROCESS=debugger RUST_MIN_STACK=8388608 \
 	  $(DEBUGGER) $(if $(findstring lldb,$(DEBUGGER)),$(LLDB_OPTIONS),$(GDB_OPTIONS)) \
 	  "$$($(FIND_PROGRAM))" --exact $(TEST) --include-ignored --nocapture
 

@@ -64,11 +64,13 @@ fn recurse(depth: u64) -> u64 {
 }
 
 #[test]
-fn passes_with_deep_recursion_on_every_thread() {
+fn passes_with_deep_recursion() {
     let use_16_mib = || recurse(16 << 10);
     use_16_mib();
-    std::thread::spawn(use_16_mib).join().unwrap();
-    harness::spawn("pool thread", use_16_mib).wait();
+    harness::spawn_client("client", use_16_mib).wait();
+    let use_4_mib = || recurse(4 << 10);
+    std::thread::spawn(use_4_mib).join().unwrap();
+    harness::spawn("pool thread", use_4_mib).wait();
 }
 
 #[test]

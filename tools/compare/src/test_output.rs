@@ -2,11 +2,14 @@
 
 use anyhow::{Context, Result};
 use std::fs::File;
-use std::io::{BufRead, BufReader};
+use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 
 /// The length at which the reason for a failure is cut off.
 const MAX_REASON_CHARS: usize = 200;
+
+/// The length at which a line is split, because endless output may have no newlines.
+const MAX_LINE_BYTES: u64 = 1 << 20;
 
 /// The figures of a test's "Passed" lines, added up.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -34,14 +37,21 @@ pub fn read_log(path: &Path) -> Result<TestOutput> {
         .with_context(|| format!("cannot read {}", path.display()))
 }
 
-fn parse_log(log: impl BufRead) -> std::io::Result<TestOutput> {
+fn parse_log(mut log: impl BufRead) -> std::io::Result<TestOutput> {
     let mut output = TestOutput::default();
     let mut follows_go_failure = false;
     // Go prints "... Passed --" and the figures separately, so a solution's line can come between.
     let mut awaits_figures = false;
-    for line in log.split(b'\n') {
-        let line = line?;
-        let line = String::from_utf8_lossy(&line);
+    loop {
+        let mut line = Vec::new();
+        if (&mut log)
+            .take(MAX_LINE_BYTES)
+            .read_until(b'\n', &mut line)?
+            == 0
+        {
+            return Ok(output);
+        }
+        let line = String::from_utf8_lossy(line.trim_ascii_end());
         let passed = line.split_once("... Passed --").map(|(_, rest)| rest);
         awaits_figures |= passed.is_some();
         if awaits_figures && let Some(figures) = parse_figures(passed.unwrap_or(&line)) {
@@ -67,7 +77,6 @@ fn parse_log(log: impl BufRead) -> std::io::Result<TestOutput> {
         follows_go_failure = line.starts_with("--- FAIL: ");
         output.has_no_tests |= line == "testing: warning: no tests to run";
     }
-    Ok(output)
 }
 
 /// Parses "SECONDS PEERS RPCS OPERATIONS". Later editions of the Go lab insert a byte count before

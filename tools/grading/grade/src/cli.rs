@@ -105,6 +105,7 @@ fn grade_submission(
     forbid_memory_inspection();
     reaper::become_subreaper();
     exit_if_options_invalid(&options);
+    options.validate_sandbox()?;
     let job = GradingJob::new(options, gradescope, started)?;
     Arc::new(job).grade_and_exit(submission)
 }

@@ -199,6 +199,7 @@ impl GradingJob {
             options: &self.options,
             workspace: &workspace,
             binary,
+            scratch_root: self.work_dir.root(),
             user: self.test_user,
         };
         let build_contention = build_monitor.describe_contention();

@@ -44,6 +44,7 @@ pub fn describe_machine_cause(
             lacks_threads: true,
             ..
         } => return Some(THREADS_EXHAUSTED_CAUSE.to_string()),
+        TestFailure::OutOfMemory { .. } => return None,
         TestFailure::Ended { status: None } => {
             return Some("the grader lost track of its process".to_string());
         }
@@ -59,8 +60,9 @@ pub fn describe_machine_cause(
     let text = format!("{output}{failure}");
     if contains_any(&text, &SPAWN_FAILURE_MESSAGES) {
         limits.threads.or(limits.memory)
-    } else if text.contains("memory") {
-        // The runtime, the simulator and the C library each have their own message for this.
+    } else if contains_any(&text, &["memory", "overflowed its stack"]) {
+        // The runtime, the simulator and the C library each have their own message about memory.
+        // Under a limit, threads also have smaller stacks.
         limits.memory
     } else {
         None
@@ -158,6 +160,9 @@ mod tests {
         assert_eq!(cause(no_stack, "").unwrap(), "memory");
         let refused = reported_failure("failed to spawn thread", false);
         assert_eq!(cause(refused, "").unwrap(), "threads");
+        let overflow = reported_failure("a thread has overflowed its stack", false);
+        assert_eq!(cause(overflow, "").unwrap(), "memory");
         assert_eq!(cause(reported_failure("wrong value", false), ""), None);
+        assert_eq!(cause(TestFailure::OutOfMemory { limit_mib: 1 }, ""), None);
     }
 }

@@ -26,7 +26,14 @@ const DEFAULT_SEEDS_PER_LONG_TEST: u32 = 1;
 
 /// The names of the options that depend on the grading machine. They are not forwarded to a grader
 /// on another machine.
-const MACHINE_SPECIFIC_OPTIONS: [&str; 5] = ["workspace", "work", "cache", "deadline", "hidden"];
+const MACHINE_SPECIFIC_OPTIONS: [&str; 6] = [
+    "workspace",
+    "work",
+    "cache",
+    "deadline",
+    "hidden",
+    "no_sandbox",
+];
 
 /// The name by which `--skip` refers to the hunt.
 pub const HUNT_STAGE: &str = "hunt";
@@ -96,13 +103,16 @@ pub struct Options {
     /// machine was too busy and there is no score.
     #[arg(long, value_name = "SECONDS", default_value_t = 120)]
     pub build_limit: u64,
-    /// The memory limit for each test's data, in MiB (Linux only).
+    /// The physical memory that each test may use, in MiB (Linux only).
     #[arg(long, value_name = "MIB", default_value_t = 2048)]
     pub memory: u64,
     /// The number of processes and threads that a test may use, in addition to those that the user
     /// already has. A lower system limit (ulimit -u) still applies.
     #[arg(long, value_name = "N", default_value_t = 2000)]
     pub processes: u64,
+    /// Grade even if this machine has no sandbox. A submission can then change your files.
+    #[arg(long)]
+    no_sandbox: bool,
     // This must come before `part`, because clap consumes the value when it fills in that field.
     #[command(flatten)]
     exact_part: ExactPart,
@@ -588,6 +598,17 @@ impl Options {
                  machine, or leave out {option}."
             );
         }
+        Ok(())
+    }
+
+    /// Fails if a submission could change the user's files, unless the user accepts that.
+    pub fn validate_sandbox(&self) -> Result<()> {
+        ensure!(
+            self.no_sandbox || crate::sandbox::can_protect_files(),
+            "this machine has no sandbox, so a submission could change your files. Nothing was \
+             run. Grade on Linux 5.13 or newer with Landlock enabled. To accept the risk, add \
+             --no-sandbox to the grader's options, or NO_SANDBOX=1 to make."
+        );
         Ok(())
     }
 

@@ -32,6 +32,9 @@ impl ReachedLimit {
             TestFailure::Failed { message, .. } => message,
             // A process that cannot report its failure prints the cause as it ends.
             TestFailure::Ended { .. } => output,
+            TestFailure::OutOfMemory { limit_mib } => {
+                return Some(ReachedLimit::Memory { mib: *limit_mib });
+            }
             TestFailure::NotStarted(_) | TestFailure::Hung(_) => return None,
         };
         if contains_any(text, &OUT_OF_MEMORY_MESSAGES) {

@@ -9,9 +9,10 @@ use crate::reaper;
 use crate::results::{PassedRun, REVIEW_MARKER, Reason};
 use crate::sandbox::{self, ProcessKind, SandboxPolicy};
 use crate::sanitize::OutputBuffer;
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use harness::{
-    FinishedTest, LeakPolicy, PassedLine, SimulatedRun, TestFailure, TestPass, TestRun, TrustLevel,
+    FinishedTest, GradingOptions, LeakPolicy, PassedLine, SimulatedRun, TestFailure, TestPass,
+    TestRun, TrustLevel,
 };
 use hunt::{FinishedTrial, Trial};
 use lab::{Lab, LabPart};
@@ -19,6 +20,7 @@ use rustix::process::getuid;
 use std::path::Path;
 use std::process::ExitStatus;
 use std::time::Duration;
+use tempfile::TempDir;
 
 /// The lowest thread limit under which tests are run in real time. It leaves room for a correct
 /// solution that starts a thread for each RPC.
@@ -49,6 +51,8 @@ pub struct TestRunner<'a> {
     /// The workspace copy in which the submission was built.
     pub workspace: &'a Path,
     pub binary: &'a Path,
+    /// The folder in which each test gets a scratch folder.
+    pub scratch_root: &'a Path,
     /// The user to run tests as, or `None` for the grader's own user.
     pub user: Option<u32>,
 }
@@ -75,7 +79,8 @@ impl TestRunner<'_> {
         let thread_headroom = procfs::process_headroom(self.uid_that_runs_tests())
             .filter(|headroom| clock == Clock::Real && *headroom < MIN_REAL_TIME_THREAD_LIMIT);
         let limits = LowSystemLimits {
-            memory: sandbox::describe_lower_memory_limit(self.options.memory << 20),
+            // Unused stack counts toward such a limit, so no value is known to be enough.
+            memory: sandbox::describe_lower_memory_limit(u64::MAX),
             threads: thread_headroom
                 .map(|headroom| format!("the system allowed only {headroom} more threads")),
         };
@@ -184,7 +189,14 @@ impl TestRunner<'_> {
         self.user.unwrap_or_else(|| getuid().as_raw())
     }
 
-    /// Runs the test `function` in a sandboxed process that cannot write to any file.
+    /// Creates an empty folder in which a test may write files.
+    fn create_scratch_dir(&self) -> std::io::Result<TempDir> {
+        let dir = TempDir::with_prefix_in("scratch-", self.scratch_root)?;
+        std::os::unix::fs::chown(dir.path(), self.user, self.user)?;
+        Ok(dir)
+    }
+
+    /// Runs the test `function` in a sandboxed process, which can write only in a scratch folder.
     ///
     /// # Errors
     /// Fails if the process could not be started, which is not the submission's fault.
@@ -196,16 +208,22 @@ impl TestRunner<'_> {
         leak_policy: LeakPolicy,
     ) -> Result<TestOutput> {
         let existing_threads = harness::user_thread_count(self.uid_that_runs_tests());
+        let scratch_dir = self
+            .create_scratch_dir()
+            .context("cannot create a scratch folder for the test")?;
+        let scratch = scratch_dir.path();
         let mut command = sandbox::sandboxed_command(&SandboxPolicy {
             kind: ProcessKind::Test,
-            memory_bytes: self.options.memory << 20,
+            // The harness limits the memory that a test really uses.
+            max_data_bytes: None,
             max_processes: existing_threads + self.options.processes,
             readable: vec![self.binary.into(), self.workspace.into()],
-            writable: Vec::new(),
+            writable: vec![scratch.into()],
             user: self.user,
             command_line: vec![self.binary.into()],
         });
-        command.env_clear().current_dir(self.workspace);
+        command.env_clear().current_dir(scratch);
+        command.env("HOME", scratch).env("TMPDIR", scratch);
         let run = TestRun {
             launch: command.into(),
             test: function,
@@ -217,13 +235,12 @@ impl TestRunner<'_> {
         };
         let mut buffer = OutputBuffer::default();
         let on_output = &mut |bytes: &[u8]| buffer.push(bytes);
-        let test = if self.options.requires_failover() {
-            harness::run_test_with_failover(run, on_output)
-        } else if self.options.is_minimal() {
-            harness::run_test_as_minimal(run, on_output)
-        } else {
-            harness::run_test_with_details(run, on_output)
+        let grading = GradingOptions {
+            requires_failover: self.options.requires_failover(),
+            is_minimal: self.options.is_minimal(),
+            memory_limit_mib: self.options.memory,
         };
+        let test = harness::run_graded_test(run, grading, on_output);
         let output = buffer.text();
         let earlier_output = match test.failure {
             Some(_) => buffer.text_before(test.failure_offset),
@@ -289,6 +306,7 @@ mod tests {
                 options: &parse_test_command_line(args),
                 workspace: Path::new(""),
                 binary: Path::new(""),
+                scratch_root: Path::new(""),
                 user: Some(UNUSED_UID),
             };
             runner.describe_low_thread_limit()

@@ -5,7 +5,7 @@
 //! ensures that the program and all its descendants:
 //!
 //! - read and execute only system files and the files that the [`SandboxPolicy`] allows;
-//! - write only to `/dev/null` and the policy's writable directories, of which tests have none;
+//! - write only to `/dev/null` and the policy's writable directories;
 //! - cannot open TCP connections or listen on TCP ports (Linux 6.7);
 //! - cannot use `ioctl` on devices (Linux 6.10);
 //! - cannot signal other processes or connect to their abstract Unix sockets (Linux 6.12).
@@ -13,15 +13,15 @@
 //! A seccomp filter, available on x86-64 and aarch64, covers the rest. The program cannot open
 //! sockets or inspect other processes, and a test cannot change a file's mode, owner or times.
 //!
-//! The program inherits only stdin, stdout and stderr. Resource limits cap its memory, its threads
-//! and the size of the files that it writes; for a test, that size is zero.
+//! The program inherits only stdin, stdout and stderr. Resource limits cap its threads, the size
+//! of the files that it writes, and a compiler's memory.
 //!
 //! If the grader runs as root, the program either runs as another user or loses all capabilities.
 //! In the second case, it can read only files that are owned by root or world-readable, and only if
 //! Landlock allows it.
 //!
-//! On a kernel that lacks Landlock or seccomp, the sandbox is weaker, and [`missing_protections`]
-//! reports that. Systems other than Linux have no sandbox.
+//! Without Landlock, nothing protects the user's files, so the grader needs `--no-sandbox`. If the
+//! kernel lacks only some features, [`missing_protections`] reports that.
 
 #[cfg(all(target_os = "linux", not(as_macos)))]
 mod linux;
@@ -43,13 +43,13 @@ use std::process::{Command, ExitCode};
 /// The hidden subcommand of `grade` that runs [`enter_and_exec`].
 const SANDBOX_SUBCOMMAND: &str = "confine";
 
-/// The size limit for each file that a compiler writes. It is many times more than a build needs.
-pub const MAX_COMPILER_FILE_BYTES: u64 = 256 << 20;
+/// The size limit for each file that a program writes. It is many times more than a build needs.
+pub const MAX_WRITTEN_FILE_BYTES: u64 = 256 << 20;
 
 /// The kind of program in the sandbox. Tests are restricted more than compilers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ProcessKind {
-    /// Cargo and the processes that it starts. They may write files and set their modes and times.
+    /// Cargo and the processes that it starts. They may set the modes and times of files.
     Compiler,
     /// A test binary.
     Test,
@@ -60,8 +60,9 @@ pub enum ProcessKind {
 pub struct SandboxPolicy {
     /// The kind of program.
     pub kind: ProcessKind,
-    /// The memory limit for the program's data.
-    pub memory_bytes: u64,
+    /// The limit on the memory that each process may reserve for data.
+    #[arg(long)]
+    pub max_data_bytes: Option<u64>,
     /// The limit on all processes and threads of the program's user, including existing ones.
     pub max_processes: u64,
     /// Files and directories that the program may read, in addition to system files.
@@ -94,8 +95,10 @@ pub fn sandboxed_command(policy: &SandboxPolicy) -> Command {
     let mut command = Command::new(grader);
     command
         .args([SANDBOX_SUBCOMMAND, kind])
-        .arg(policy.memory_bytes.to_string())
         .arg(policy.max_processes.to_string());
+    if let Some(bytes) = policy.max_data_bytes {
+        command.arg("--max-data-bytes").arg(bytes.to_string());
+    }
     if let Some(user) = policy.user {
         command.arg("--user").arg(user.to_string());
     }
@@ -163,6 +166,14 @@ pub fn is_denied_despite_rule(dir: &Path, path: &Path) -> bool {
         let _ = (dir, path);
         false
     }
+}
+
+/// Returns whether this machine can keep a sandboxed program from writing to other files.
+pub fn can_protect_files() -> bool {
+    #[cfg(all(target_os = "linux", not(as_macos)))]
+    return linux::landlock_status() != landlock::RulesetStatus::NotEnforced;
+    #[cfg(any(as_macos, not(target_os = "linux")))]
+    false
 }
 
 /// Returns one warning for each part of the sandbox that this machine cannot enforce.

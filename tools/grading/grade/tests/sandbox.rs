@@ -54,7 +54,7 @@ fn temp_dir() -> TempDir {
 /// `kind` is "test" or "compiler". A test may only read `dir`, and a compiler may also write to it.
 fn sandboxed_command(kind: &str, readable: &[&Path], dir: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
-    command.args(["confine", kind, "4000000000", "1000000"]);
+    command.args(["confine", kind, "1000000"]);
     for path in readable {
         command.arg("--read").arg(path);
     }
@@ -188,12 +188,12 @@ fn a_compiler_can_change_its_files_but_cannot_open_sockets() {
     assert_errno(&output, EPERM, &["ptrace", "io_uring_setup"]);
 }
 
-/// A sandboxed test inherits only stdin, stdout and stderr, and its file size limit is zero. These
+/// A sandboxed test inherits only stdin, stdout and stderr, and its files have a size limit. These
 /// two protections work even on a kernel without Landlock.
 #[test]
-fn a_test_inherits_no_extra_fds_and_has_a_file_size_limit_of_zero() {
+fn a_test_inherits_no_extra_fds_and_has_a_file_size_limit() {
     let leak_fds_and_start_grader = "exec 7</dev/null 9>/dev/null; \
-        exec \"$0\" confine test 1000000000 1000000 -- /bin/sh -c \"$1\"";
+        exec \"$0\" confine test 1000000 -- /bin/sh -c \"$1\"";
     let inspect = "ls /proc/self/fd; grep '^Max file size' /proc/self/limits | tr -s ' '";
     let grader = env!("CARGO_BIN_EXE_grade");
     let mut command = Command::new("/bin/sh");
@@ -201,7 +201,7 @@ fn a_test_inherits_no_extra_fds_and_has_a_file_size_limit_of_zero() {
     // Descriptor 3 is the directory that `ls` is listing.
     assert_eq!(
         run_for_stdout(&mut command),
-        "0\n1\n2\n3\nMax file size 0 0 bytes \n"
+        "0\n1\n2\n3\nMax file size 268435456 268435456 bytes \n"
     );
 }
 

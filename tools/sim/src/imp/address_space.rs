@@ -30,16 +30,12 @@ pub(crate) const ARENA_RANGE: Range<usize> = if cfg!(target_arch = "aarch64") {
 /// it.
 pub(crate) const MAX_PAGE_BYTES: usize = 64 << 10;
 
-/// How much of each stack counts toward a limit on the process's data.
-const COUNTED_STACK_BYTES: usize = 256 << 10;
-
-/// Whether even an unused mapping counts toward a limit: `ulimit -v`, or strict overcommit.
+/// Whether even an unused mapping counts toward a limit: `ulimit -v`, `ulimit -d`, or strict
+/// overcommit.
 pub(crate) static IS_ADDRESS_SPACE_LIMITED: LazyLock<bool> = LazyLock::new(|| {
     let overcommit_mode = fs::read("/proc/sys/vm/overcommit_memory").unwrap_or_default();
-    has_limit(libc::RLIMIT_AS) || overcommit_mode == b"2\n"
+    has_limit(libc::RLIMIT_AS) || has_limit(libc::RLIMIT_DATA) || overcommit_mode == b"2\n"
 });
-
-const READ_AND_WRITE: c_int = libc::PROT_READ | libc::PROT_WRITE;
 
 /// Returns whether the last page of each fixed range can be mapped. The fixed ranges hold the
 /// simulated stacks and heap. Their last pages are safe to probe, because the simulator uses those
@@ -72,31 +68,24 @@ pub(crate) fn tune_malloc() {
 /// Maps anonymous memory at a fixed address. Returns false if there is no memory or if the range
 /// overlaps an existing mapping.
 pub(crate) fn map_fixed(address: usize, size: usize) -> bool {
-    map(address..address + size, READ_AND_WRITE, 0)
+    let protection = libc::PROT_READ | libc::PROT_WRITE;
+    let flags =
+        libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_NORESERVE | libc::MAP_FIXED_NOREPLACE;
+    let address = address as *mut c_void;
+    // SAFETY: MAP_FIXED_NOREPLACE prevents the kernel from replacing an existing mapping.
+    let mapped = unsafe { libc::mmap(address, size, protection, flags, -1, 0) };
+    mapped == address
 }
 
-/// Like [`map_fixed`], but for a thread's stack. The page below it must not be in use.
-///
-/// A limit on data (`ulimit -d`), such as the grader's, counts all of an ordinary mapping, although
-/// a thread touches only the top of its stack. A thousand idle threads would exceed 2 GiB. Linux
-/// does not count a mapping that grows down, so under such a limit most of the stack is one.
+/// Like [`map_fixed`], but for a thread's stack. A thread touches only a few pages of its stack, so
+/// a huge page would multiply the memory that it uses.
 pub(crate) fn map_stack(address: usize, size: usize) -> bool {
-    if !has_limit(libc::RLIMIT_DATA) {
-        return map_fixed(address, size);
+    if !map_fixed(address, size) {
+        return false;
     }
-    let counted_start = address + size - COUNTED_STACK_BYTES;
-    // The guard page keeps the mapping above it from growing.
-    map(address - MAX_PAGE_BYTES..address, libc::PROT_NONE, 0)
-        && map(address..counted_start, READ_AND_WRITE, libc::MAP_GROWSDOWN)
-        && map_fixed(counted_start, COUNTED_STACK_BYTES)
-}
-
-/// Returns how many stacks a process may map. By default, Linux allows it 65,530 mappings
-/// (`vm.max_map_count`), and some must be left for the heap and for reporting a failure.
-pub(crate) fn max_mapped_stacks() -> usize {
-    const MAX_STACK_MAPPINGS: usize = 60_000;
-    let mappings_per_stack = if has_limit(libc::RLIMIT_DATA) { 3 } else { 1 };
-    MAX_STACK_MAPPINGS / mappings_per_stack
+    // SAFETY: the advice concerns only the new mapping, and does not change its contents.
+    unsafe { libc::madvise(address as *mut c_void, size, libc::MADV_NOHUGEPAGE) };
+    true
 }
 
 fn has_limit(resource: libc::__rlimit_resource_t) -> bool {
@@ -107,18 +96,6 @@ fn has_limit(resource: libc::__rlimit_resource_t) -> bool {
     // SAFETY: the call only writes to `limit`.
     unsafe { libc::getrlimit(resource, &mut limit) };
     limit.rlim_cur != libc::RLIM_INFINITY
-}
-
-fn map(range: Range<usize>, protection: c_int, extra_flags: c_int) -> bool {
-    let flags = libc::MAP_PRIVATE
-        | libc::MAP_ANONYMOUS
-        | libc::MAP_NORESERVE
-        | libc::MAP_FIXED_NOREPLACE
-        | extra_flags;
-    let address = range.start as *mut c_void;
-    // SAFETY: MAP_FIXED_NOREPLACE prevents the kernel from replacing an existing mapping.
-    let mapped = unsafe { libc::mmap(address, range.len(), protection, flags, -1, 0) };
-    mapped == address
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! Allocates the stacks of simulated threads at reproducible addresses.
 
-use super::address_space::{IS_ADDRESS_SPACE_LIMITED, MAX_PAGE_BYTES, STACKS_RANGE};
-use super::address_space::{map_stack, max_mapped_stacks};
+use super::address_space::{IS_ADDRESS_SPACE_LIMITED, MAX_PAGE_BYTES, STACKS_RANGE, map_stack};
 use super::real_libc::{self, StartRoutine};
 use super::tls::TlsSegment;
 use std::collections::BTreeSet;
@@ -32,6 +31,10 @@ const BYTES_PER_SHARE: usize =
 
 // A correct solution that starts a thread for each RPC can have thousands of threads.
 const _: () = assert!(DEFAULT_SIZE_SHARES * BYTES_PER_SHARE / DEFAULT_STACK_STRIDE_BYTES >= 8_000);
+
+/// How many stacks a process may map. By default, Linux allows it 65,530 mappings
+/// (`vm.max_map_count`), and some must be left for the heap and for reporting a failure.
+const MAX_MAPPED_STACKS: usize = 60_000;
 
 /// The addresses of all stacks that this process has mapped. They stay mapped when a simulation
 /// ends, and the next simulation reuses them.
@@ -145,7 +148,7 @@ impl StackAllocator {
         let address = range.start + pool.created_count * stride;
         let mut mapped = MAPPED_STACKS.lock().unwrap_or_else(PoisonError::into_inner);
         if !mapped.contains(&address) {
-            if address + stride > range.end || mapped.len() >= max_mapped_stacks() {
+            if address + stride > range.end || mapped.len() >= MAX_MAPPED_STACKS {
                 return Err(StackError::NoRoom);
             }
             if !map_stack(address, size) {

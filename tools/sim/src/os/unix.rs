@@ -43,6 +43,11 @@ impl GroupLeader {
         GroupLeader::new(command.process_group(0).spawn()?.id())
     }
 
+    /// Returns the child's process ID.
+    pub fn id(&self) -> u32 {
+        self.pid.unsigned_abs()
+    }
+
     /// Returns whether the child has exited. It does not reap the child, so the ID cannot be reused
     /// before [`kill_group_and_reap`](Self::kill_group_and_reap) sends a signal to it.
     pub fn has_exited(&self) -> bool {
@@ -298,6 +303,13 @@ pub fn limit_cpu_time(limit: Duration) -> Result<()> {
     };
     // SAFETY: the pointer is valid for reads.
     check_status(unsafe { libc::setrlimit(libc::RLIMIT_CPU, &limit) })
+}
+
+/// Makes a write beyond the limit on file sizes (`ulimit -f`) fail, instead of killing the process.
+/// This stays in effect after `exec`.
+pub fn ignore_file_size_signal() {
+    // SAFETY: the call takes only integers.
+    unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };
 }
 
 /// Returns how many bytes of memory the machine can spare, regardless of any cgroup's limit. If the

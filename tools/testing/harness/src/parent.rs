@@ -37,9 +37,7 @@ pub use launcher::{Launcher, TrustLevel};
 pub use ordered_runner::{OrderedResults, OrderedRunner};
 pub use outcome::{FailureSummary, PrintedFailure, TestOutcome, TestWarning};
 pub use run_options::RunOptions;
-pub use runner::{
-    TestRun, run_test, run_test_as_minimal, run_test_with_details, run_test_with_failover,
-};
+pub use runner::{GradingOptions, TestRun, run_graded_test, run_test, run_test_with_details};
 pub use seed_runner::random_seed;
 pub use seed_search::{SeedResult, SeedSearch};
 pub use skipped::skip_tests;

@@ -8,7 +8,9 @@
 
 mod support;
 
-use harness::{LeakPolicy, SimulatedRun, TestFailure, TestPass, TestRun, TrustLevel, run_test};
+use harness::{
+    GradingOptions, LeakPolicy, SimulatedRun, TestFailure, TestPass, TestRun, TrustLevel, run_test,
+};
 use std::process::Command;
 use std::time::{Duration, Instant};
 use support::sample_command;
@@ -456,5 +458,27 @@ fn a_busy_loop_is_a_limit_of_the_simulator_but_a_deadlock_is_not() {
         let finished = harness::run_test_with_details(run, &mut |_| ());
         let failure = finished.result.expect_err(test);
         assert_eq!(finished.is_simulator_limit, is_limit, "{test}: {failure}");
+    }
+}
+
+#[test]
+#[cfg_attr(any(as_macos, not(target_os = "linux")), ignore = "needs Linux")]
+fn the_limit_on_memory_counts_only_what_a_test_uses() {
+    for simulation in [None, harness::CAN_SIMULATE.then(|| simulation_with_seed(1))] {
+        let run = |test| {
+            let run = TestRun {
+                simulation: simulation.clone(),
+                ..graded_run_of_sample(test)
+            };
+            let grading = GradingOptions {
+                requires_failover: false,
+                is_minimal: false,
+                memory_limit_mib: 100,
+            };
+            harness::run_graded_test(run, grading, &mut |_| ()).result
+        };
+        run("reserves_much_memory").unwrap();
+        let failure = run("uses_much_memory").unwrap_err().to_string();
+        assert!(failure.contains("used more than 100 MiB"), "{failure}");
     }
 }

@@ -140,19 +140,9 @@ fn assert_runs_out_of_stacks(limit: &str, env: &EnvVars<'_>) {
 
 #[test]
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
-fn a_limit_on_data_counts_only_the_top_of_each_stack() {
-    let limit = "-d 500000";
-    simulate_with_limit(limit, "starts_a_thousand_threads", &[]).assert_passed_with(&[]);
-    assert_runs_out_of_stacks(limit, &[]);
-    simulate_with_limit(limit, "overflows_its_stack", &[])
-        .assert_failed_with(&["overflowed its stack"]);
-}
-
-#[test]
-#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
-fn large_stacks_do_not_use_up_a_limit_in_real_time() {
+fn large_stacks_do_not_use_up_a_limit() {
+    simulate_with_limit("-d 2500000", "starts_a_thousand_threads", &[]).assert_passed_with(&[]);
     let run = |limit, test| simulate_with_limit(limit, test, &[("LAB_SIM", "0"), ("LAB_SEED", "")]);
-    run("-d 100000", "recurses_deeply").assert_passed_with(&["1\ntest recurses_deeply"]);
     run("-d 100000", "overflows_in_a_handler").assert_failed_with(&["overflowed its stack"]);
     run("-d 2500000", "starts_a_thousand_threads").assert_passed_with(&[]);
     run("-v 8000000", "starts_a_thousand_threads").assert_passed_with(&[]);
@@ -164,6 +154,7 @@ fn running_out_of_memory_for_stacks_fails_the_test() {
     for switch in ["", "kernel"] {
         assert_runs_out_of_stacks("-v 1500000", &[("LAB_SIM_SWITCH", switch)]);
     }
+    assert_runs_out_of_stacks("-d 500000", &[]);
 }
 
 #[test]

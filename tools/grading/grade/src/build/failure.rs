@@ -8,7 +8,7 @@ use super::compiler_errors;
 use super::sandboxed_cargo::COMPILER_MEMORY_BYTES;
 use crate::machine_failure::contains_any;
 use crate::results::Reason;
-use crate::sandbox::{self, MAX_COMPILER_FILE_BYTES};
+use crate::sandbox::{self, MAX_WRITTEN_FILE_BYTES};
 
 /// The messages with which Rust's runtime, LLVM and the C++ library report a failed allocation.
 const OUT_OF_MEMORY_MESSAGES: [&str; 3] = ["memory allocation of", "out of memory", "bad_alloc"];
@@ -106,10 +106,10 @@ struct ExceededLimit {
 
 fn find_exceeded_limit(output: &str) -> Option<ExceededLimit> {
     if output.contains("SIGXFSZ") {
-        let mib = MAX_COMPILER_FILE_BYTES >> 20;
+        let mib = MAX_WRITTEN_FILE_BYTES >> 20;
         Some(ExceededLimit {
             description: format!("the compiler had to write a file of more than {mib} MiB"),
-            lower_system_limit: sandbox::describe_lower_file_limit(MAX_COMPILER_FILE_BYTES),
+            lower_system_limit: sandbox::describe_lower_file_limit(MAX_WRITTEN_FILE_BYTES),
         })
     } else if output.contains("overflowed its stack") {
         Some(ExceededLimit {

@@ -60,7 +60,7 @@ impl SandboxedCargo<'_> {
         let existing_threads = procfs::machine_thread_count().unwrap_or_default();
         let mut command = sandbox::sandboxed_command(&SandboxPolicy {
             kind: ProcessKind::Compiler,
-            memory_bytes: COMPILER_MEMORY_BYTES,
+            max_data_bytes: Some(COMPILER_MEMORY_BYTES),
             max_processes: existing_threads + MAX_BUILD_THREADS,
             readable,
             writable: vec![work_dir.root().into()],

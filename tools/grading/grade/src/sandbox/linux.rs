@@ -1,6 +1,6 @@
 //! Applies a [`SandboxPolicy`] on Linux, using resource limits, Landlock, capabilities and seccomp.
 
-use super::{MAX_COMPILER_FILE_BYTES, ProcessKind, SandboxPolicy};
+use super::{MAX_WRITTEN_FILE_BYTES, ProcessKind, SandboxPolicy};
 use anyhow::{Context, Result};
 use landlock::{
     ABI, Access, AccessFs, AccessNet, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetStatus,
@@ -58,22 +58,23 @@ const READABLE_SYSTEM_PATHS: &[&str] = &[
 pub(super) fn apply_policy(policy: &SandboxPolicy) -> Result<()> {
     // Make the OOM killer choose this process first. Some containers lack this file.
     let _ = std::fs::write("/proc/self/oom_score_adj", "1000");
-    let max_file_bytes = match policy.kind {
-        ProcessKind::Compiler => MAX_COMPILER_FILE_BYTES,
-        ProcessKind::Test => 0,
-    };
-    lower_rlimit(Resource::Data, policy.memory_bytes)?;
+    if let Some(bytes) = policy.max_data_bytes {
+        lower_rlimit(Resource::Data, bytes)?;
+    }
     lower_rlimit(Resource::Nproc, policy.max_processes)?;
     lower_rlimit(Resource::Core, 0)?;
-    lower_rlimit(Resource::Fsize, max_file_bytes)?;
+    lower_rlimit(Resource::Fsize, MAX_WRITTEN_FILE_BYTES)?;
+    if policy.kind == ProcessKind::Test {
+        // A test that a signal ends gets no score, but an endless log file is the test's own fault.
+        sim::os::ignore_file_size_signal();
+    }
     sim::os::close_inherited_fds().context("cannot list the open file descriptors")?;
     apply_landlock(&policy.readable, &policy.writable).context("cannot apply Landlock")?;
     // Switching to another user drops all capabilities anyway.
     if getuid().is_root() && policy.user.is_none() {
         drop_capabilities().context("cannot drop root's capabilities")?;
     }
-    // As with Landlock, grading continues if the kernel lacks seccomp. `missing_protections` warns
-    // about it.
+    // Grading continues if the kernel lacks seccomp. `missing_protections` warns about it.
     let _ = apply_seccomp(policy.kind);
     Ok(())
 }
@@ -138,32 +139,38 @@ pub(super) fn is_denied_despite_rule(dir: &Path, path: &Path) -> bool {
             && apply_landlock(&[dir.to_path_buf()], &[]).is_ok()
             && File::open(path).is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
     };
-    // Restrictions cannot be undone, so try them on a throwaway thread.
+    probe_on_new_thread(probe).unwrap_or(false)
+}
+
+/// Runs `probe` on a throwaway thread, because its restrictions cannot be undone.
+fn probe_on_new_thread<T: Send>(probe: impl FnOnce() -> T + Send) -> Option<T> {
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().spawn_scoped(scope, probe);
-        thread.is_ok_and(|thread| thread.join().unwrap_or(false))
+        thread.ok()?.join().ok()
     })
+}
+
+/// Returns how much of Landlock this kernel enforces.
+pub(super) fn landlock_status() -> RulesetStatus {
+    match probe_on_new_thread(|| apply_landlock(&[], &[])) {
+        Some(Ok(status)) => status,
+        _ => RulesetStatus::NotEnforced,
+    }
 }
 
 /// Returns a warning for each of the two sandbox mechanisms, Landlock and seccomp, that this kernel
 /// does not fully enforce.
 pub(super) fn missing_protections() -> Vec<&'static str> {
-    // Restrictions cannot be undone, so try them on a throwaway thread.
-    let probe = std::thread::spawn(|| {
-        let landlock_status = apply_landlock(&[], &[]).ok();
-        let has_seccomp = apply_seccomp(ProcessKind::Test).is_ok();
-        (landlock_status, has_seccomp)
-    });
-    let (landlock_status, has_seccomp) = probe.join().unwrap_or((None, false));
-
+    let has_seccomp =
+        probe_on_new_thread(|| apply_seccomp(ProcessKind::Test).is_ok()) == Some(true);
     let mut warnings = Vec::new();
-    match landlock_status {
-        Some(RulesetStatus::FullyEnforced) => {}
-        Some(RulesetStatus::PartiallyEnforced) => warnings.push(
+    match landlock_status() {
+        RulesetStatus::FullyEnforced => {}
+        RulesetStatus::PartiallyEnforced => warnings.push(
             "the sandbox is incomplete before Linux 6.12. For example, student code can send \
              signals.",
         ),
-        _ => warnings.push(
+        RulesetStatus::NotEnforced => warnings.push(
             "this kernel lacks Landlock. Student code will have this user's access to files.",
         ),
     }

@@ -50,6 +50,11 @@ impl GroupLeader {
         Ok(GroupLeader { child, job })
     }
 
+    /// Returns the child's process ID.
+    pub fn id(&self) -> u32 {
+        self.child.borrow().id()
+    }
+
     /// Returns whether the child has exited.
     pub fn has_exited(&self) -> bool {
         !matches!(self.child.borrow_mut().try_wait(), Ok(None))

@@ -38,7 +38,7 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     }
 
     let (done_sender, done) = channel();
-    let test_thread = std::thread::Builder::new()
+    let test_thread = labrpc::deep_stack_builder()
         .name(name.to_string())
         .spawn(move || {
             current_thread::run_as_test(test);

@@ -15,8 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-/// How many threads the crashed servers may have. The grader's memory has room for about 7,000,
-/// and suspended threads keep their stacks.
+/// How many threads the crashed servers may have. Suspended threads keep their stacks.
 const MAX_LEAKED_THREADS: usize = 2_000;
 
 /// How often those threads may be scheduled. That many steps take a few CPU seconds.

@@ -13,20 +13,26 @@ pub fn spawn<T: Send + 'static>(
     f: impl FnOnce() -> T + Send + 'static,
 ) -> Task<T> {
     let (sender, receiver) = bounded(1);
-    labrpc::go(name.into(), move || {
-        // An error means that the test dropped the handle because it does not need the result.
-        let _ = sender.send(f());
-    });
+    // An error means that the test dropped the handle because it does not need the result.
+    labrpc::go(name.into(), move || _ = sender.send(f()));
     Task(receiver)
 }
 
-/// Like [`spawn`], but marks the thread as a client. The failure report shows the thread's log
-/// lines next to the client's operations.
+/// Like [`spawn`], but marks the thread as a client, and gives it enough stack for a clerk that
+/// retries by recursion. The failure report shows the thread's log lines next to the client's
+/// operations.
 pub fn spawn_client<T: Send + 'static>(
     name: impl Into<String>,
     f: impl FnOnce() -> T + Send + 'static,
 ) -> Task<T> {
-    spawn(name, move || current_thread::run_as_client(f))
+    let run_client = move || current_thread::run_as_client(f);
+    // Simulated messages take time, so a clerk does not recurse as deeply there.
+    if sim::is_simulated() {
+        return spawn(name, run_client);
+    }
+    let (sender, receiver) = bounded(1);
+    labrpc::go_with_deep_stack(name.into(), move || _ = sender.send(run_client()));
+    Task(receiver)
 }
 
 impl<T> Task<T> {

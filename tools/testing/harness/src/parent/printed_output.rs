@@ -4,7 +4,7 @@
 //! The child writes the log file, but only the parent sees that output.
 
 use super::late_output::LateOutput;
-use super::output_limit::OutputLimit;
+use super::output_limit::{OutputLimit, OutputUse};
 use super::output_tail::OutputTail;
 use crate::protocol::{LATE_OUTPUT_MARKER, RESULT_SEPARATOR, RESUMED_OUTPUT_MARKER};
 use std::fs::File;
@@ -24,7 +24,7 @@ const LOG_SECTION_HEADING: &str =
 pub(super) struct PrintedOutput {
     /// The newest part of the output before the result.
     log_tail: OutputTail,
-    is_side_by_side: bool,
+    output_use: OutputUse,
     /// The result has a limit of its own, so that no earlier output can displace it.
     limit: OutputLimit,
     /// The output since the last [`LATE_OUTPUT_MARKER`], until the result begins.
@@ -34,16 +34,16 @@ pub(super) struct PrintedOutput {
 }
 
 impl PrintedOutput {
-    pub(super) fn new(has_log: bool, is_side_by_side: bool) -> PrintedOutput {
-        let max_kept_bytes = match (has_log, is_side_by_side) {
+    pub(super) fn new(has_log: bool, output_use: OutputUse) -> PrintedOutput {
+        let max_kept_bytes = match (has_log, output_use) {
             (false, _) => 0,
-            (true, false) => MAX_KEPT_BYTES,
-            (true, true) => MAX_KEPT_BYTES_SIDE_BY_SIDE,
+            (true, OutputUse::KeptBesideOthers) => MAX_KEPT_BYTES_SIDE_BY_SIDE,
+            (true, _) => MAX_KEPT_BYTES,
         };
         PrintedOutput {
             log_tail: OutputTail::new(max_kept_bytes),
-            is_side_by_side,
-            limit: OutputLimit::new(is_side_by_side),
+            output_use,
+            limit: OutputLimit::new(output_use),
             late: None,
             result_offset: None,
         }
@@ -83,7 +83,7 @@ impl PrintedOutput {
     /// bytes so far if there is no result.
     pub(super) fn flush(&mut self, on_output: &mut dyn FnMut(&[u8])) -> usize {
         self.end_late_output(on_output);
-        let limit = std::mem::replace(&mut self.limit, OutputLimit::new(self.is_side_by_side));
+        let limit = std::mem::replace(&mut self.limit, OutputLimit::new(self.output_use));
         let passed_bytes = limit.finish(on_output);
         *self.result_offset.get_or_insert(passed_bytes)
     }
@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     fn log_section(output: &str) -> Option<String> {
-        let mut printed = PrintedOutput::new(true, false);
+        let mut printed = PrintedOutput::new(true, OutputUse::Printed);
         for line in output.split_inclusive('\n') {
             printed.handle_line(line.as_bytes(), &mut |_| ());
         }
@@ -157,7 +157,7 @@ mod tests {
         let flood = "some output\n".repeat(100_000);
         let mut output = Vec::new();
         let on_output = &mut |bytes: &[u8]| output.extend_from_slice(bytes);
-        let mut printed = PrintedOutput::new(false, true);
+        let mut printed = PrintedOutput::new(false, OutputUse::KeptBesideOthers);
         for line in format!("{flood}{RESULT_SEPARATOR}FAILED\n{flood}").split_inclusive('\n') {
             printed.handle_line(line.as_bytes(), on_output);
         }
@@ -176,7 +176,7 @@ mod tests {
              {RESULT_SEPARATOR}{result}"
         );
         let mut output = Vec::new();
-        let mut printed = PrintedOutput::new(false, false);
+        let mut printed = PrintedOutput::new(false, OutputUse::Printed);
         for line in input.split_inclusive('\n') {
             printed.handle_line(line.as_bytes(), &mut |bytes| output.extend(bytes));
         }

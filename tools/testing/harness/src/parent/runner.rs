@@ -9,6 +9,7 @@ use super::child_process::ChildProcess;
 use super::child_results::{ChildResults, ReportedResult};
 use super::interrupt::{InterruptWatch, exit_if_interrupted, format_missing_analysis};
 use super::launcher::{Launcher, TrustLevel};
+use super::output_limit::OutputUse;
 use super::printed_output::PrintedOutput;
 use super::test_result::{FinishedTest, TestFailure, TestPass};
 use crate::environment::warns_of_inferred_findings;
@@ -34,10 +35,6 @@ const REPORT_WRITE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How often to check whether a run has been canceled.
 const CANCEL_POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-/// The maximum amount of a simulation's output to buffer. The output is buffered so that it can be
-/// replaced if the test fails and is rerun with recording.
-const MAX_BUFFERED_OUTPUT_BYTES: usize = 64 << 20;
 
 /// The note to print if a failed simulation is rerun to record its events, but does not fail again.
 const REPLAY_DIVERGED_NOTE: &str = "  No event history: replaying this seed gave a \
@@ -85,21 +82,27 @@ pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8]))
     run_with_options(run, TestOptions::default(), on_output)
 }
 
-/// Like [`run_test_with_details`], but [`requires_failover`](crate::requires_failover) is true in
-/// the test.
-pub fn run_test_with_failover(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedTest {
-    let options = TestOptions {
-        requires_failover: true,
-        ..TestOptions::default()
-    };
-    run_with_options(run, options, on_output)
+/// The grader's settings for a test.
+pub struct GradingOptions {
+    /// The value of [`requires_failover`](crate::requires_failover) in the test.
+    pub requires_failover: bool,
+    /// Whether to leave out what could fail a test that passes in the minimal handout: the final
+    /// check, the polling of `get_state`, and the early search for deadlocks.
+    pub is_minimal: bool,
+    /// How much physical memory the test may use.
+    pub memory_limit_mib: u64,
 }
 
-/// Like [`run_test_with_details`], but leaves out what could fail a test that passes in the minimal
-/// handout: the final check, the polling of `get_state`, and the early search for deadlocks.
-pub fn run_test_as_minimal(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedTest {
+/// Like [`run_test_with_details`], but with the grader's settings.
+pub fn run_graded_test(
+    run: TestRun<'_>,
+    grading: GradingOptions,
+    on_output: &mut dyn FnMut(&[u8]),
+) -> FinishedTest {
     let options = TestOptions {
-        is_minimal: true,
+        requires_failover: grading.requires_failover,
+        is_minimal: grading.is_minimal,
+        memory_limit_mib: Some(grading.memory_limit_mib),
         ..TestOptions::default()
     };
     run_with_options(run, options, on_output)
@@ -182,20 +185,13 @@ fn simulate_and_record_failure(
         ..request.clone()
     };
     let mut output = Vec::new();
-    let mut has_forwarded_output = false;
-    let buffer = &mut |bytes: &[u8]| {
-        output.extend_from_slice(bytes);
-        if output.len() > MAX_BUFFERED_OUTPUT_BYTES {
-            on_output(&std::mem::take(&mut output));
-            has_forwarded_output = true;
-        }
-    };
+    let buffer = &mut |bytes: &[u8]| output.extend_from_slice(bytes);
     let mut finished = run_once(launcher, trust, first_request, limit, buffer);
 
     // The grader needs its time to repeat such a test in real time.
     let is_left_to_grader = finished.is_simulator_limit && trust == TrustLevel::Foreign;
     let is_reported_failure = finished.failure.is_some();
-    let lacks_recording = !has_forwarded_output && !is_recorded && is_reported_failure;
+    let lacks_recording = !is_recorded && is_reported_failure;
     let missed_deadline = finished
         .failure
         .as_ref()
@@ -301,18 +297,27 @@ pub(super) fn run_child(
     if !request.is_recorded {
         request.options.report_policy = ReportPolicy::Never;
     }
-    if request.simulation.is_some()
-        && let Launcher::Program(command) = launcher
-    {
-        // A preloaded library, such as another allocator, makes calls that bypass the simulator.
-        command.env_remove("LD_PRELOAD");
+    if let Launcher::Program(command) = launcher {
+        if request.simulation.is_some() {
+            // A preloaded library, such as another allocator, would bypass the simulator.
+            command.env_remove("LD_PRELOAD");
+        } else {
+            labrpc::set_default_stack_size(command);
+        }
     }
 
     let mut child = match ChildProcess::spawn(launcher, trust, &request) {
         Ok(child) => child,
         Err(error) => return TestFailure::NotStarted(error).into(),
     };
-    let mut printed = PrintedOutput::new(request.wants_report(), request.is_side_by_side);
+    let output_use = if request.is_side_by_side {
+        OutputUse::KeptBesideOthers
+    } else if trust == TrustLevel::Own && request.simulation.is_none() {
+        OutputUse::Printed
+    } else {
+        OutputUse::Kept
+    };
+    let mut printed = PrintedOutput::new(request.wants_report(), output_use);
     let forward = &mut |line: &[u8]| printed.handle_line(line, on_output);
     let mut interrupt = InterruptWatch::new(&request);
     let deadline = started + limit;
@@ -338,6 +343,7 @@ pub(super) fn run_child(
     // A simulation that runs out of real time is inconclusive anyway.
     let is_slow_simulation =
         request.simulation.is_some() && !has_exited && !results.has_final_result();
+    let reached_memory_limit = child.reached_memory_limit;
     let is_simulator_limit = results.is_simulator_limit;
     if request.is_untrusted && !results.has_started && !is_slow_simulation && !is_simulator_limit {
         let status = status.map_or("status unknown".to_string(), |status| status.to_string());
@@ -378,10 +384,10 @@ pub(super) fn run_child(
         }
         result
     } else {
-        let mut run = ChildRun::from(if has_exited {
-            TestFailure::Ended { status }
-        } else {
-            TestFailure::Hung(limit)
+        let mut run = ChildRun::from(match reached_memory_limit {
+            Some(limit_mib) => TestFailure::OutOfMemory { limit_mib },
+            None if has_exited => TestFailure::Ended { status },
+            None => TestFailure::Hung(limit),
         });
         run.test.has_suspended_threads = results.has_suspended_threads;
         run.test.is_simulator_limit = results.has_suspended_threads;
@@ -395,8 +401,8 @@ pub(super) fn run_child(
     }
 }
 
-/// Supervises a child until it exits, runs out of time or budget, or is canceled or interrupted.
-/// Returns whether it has exited.
+/// Supervises a child until it exits, runs out of time, memory or budget, or is canceled or
+/// interrupted. Returns whether it has exited.
 fn supervise(
     child: &mut ChildProcess,
     request: &RunRequest,
@@ -424,7 +430,8 @@ fn supervise(
         }
         // A failure report that is being written is worth finishing.
         let is_abandoned = is_canceled() && !results.has_final_result();
-        if results.is_over_budget() || next_poll == deadline || is_abandoned {
+        let has_reached_limit = results.is_over_budget() || child.reached_memory_limit.is_some();
+        if has_reached_limit || next_poll == deadline || is_abandoned {
             return false;
         }
     }

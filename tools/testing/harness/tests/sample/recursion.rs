@@ -1,26 +1,41 @@
-//! Samples that recurse deeply, or without end.
+//! Samples that need much stack or memory.
 
 use super::recurse;
 use harness::record;
 use std::hint::black_box;
 
-/// Uses at least 16 MiB of stack, which is eight times std's default.
-fn use_much_stack() {
-    fn descend(kib: usize) {
-        let frame = [0_u8; 1024];
-        if kib > 0 {
-            descend(kib - 1);
-        }
-        black_box(&frame);
+fn use_stack(kib: usize) {
+    let frame = [0_u8; 1024];
+    if kib > 0 {
+        use_stack(kib - 1);
     }
-    descend(16 << 10);
+    black_box(&frame);
 }
 
+/// Every thread uses twice std's default stack, and those that may run a clerk use far more.
 pub fn recurses_deeply() {
-    use_much_stack();
-    let thread = std::thread::spawn(use_much_stack);
+    use_stack(16 << 10);
+    harness::spawn_client("client", || use_stack(16 << 10)).wait();
+    let thread = std::thread::spawn(|| use_stack(4 << 10));
     thread.join().expect("it does not panic");
-    harness::spawn("pool thread", use_much_stack).wait();
+    harness::spawn("pool thread", || use_stack(4 << 10)).wait();
+}
+
+/// A server's thread must not inherit the deep stack of a client that has finished.
+pub fn recurses_deeply_outside_a_client() {
+    harness::spawn_client("client", || ()).wait();
+    harness::spawn("pool thread", || use_stack(16 << 10)).wait();
+}
+
+pub fn reserves_much_memory() {
+    let _reserved = black_box(Vec::<u8>::with_capacity(400 << 20));
+    std::thread::sleep(std::time::Duration::from_millis(200));
+}
+
+pub fn uses_much_memory() {
+    let _used = black_box(vec![1_u8; 400 << 20]);
+    // Only real time lets the parent measure the memory.
+    sim::unsimulated(|| std::thread::sleep(std::time::Duration::from_secs(20)));
 }
 
 pub fn overflows_while_recording() {
