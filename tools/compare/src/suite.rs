@@ -1,7 +1,7 @@
 //! Selects the tests to compare.
 
-use anyhow::{Result, anyhow, ensure};
-use lab::Part;
+use anyhow::{Result, anyhow, bail, ensure};
+use lab::LabPart;
 use std::path::{Path, PathBuf};
 
 /// A Go test and its Rust counterparts. `TestOnePartition3A` has three.
@@ -24,7 +24,10 @@ impl Suite {
     pub fn select(root: &Path, part: &str, only: &str) -> Result<Suite> {
         let mut suite = match Suite::from_benchmark(root, &part.to_lowercase()) {
             Some(suite) => suite,
-            None => Suite::from_part(part.parse().map_err(|e| anyhow!("PART={part}: {e}"))?),
+            None => match part.parse().map_err(|e| anyhow!("PART={part}: {e}"))? {
+                LabPart::Lab2D => bail!("PART={part}: the Go lab has no part 2D"),
+                part => Suite::from_part(part),
+            },
         };
         let names: Vec<&str> = suite.tests.iter().map(|test| &*test.go_name).collect();
         ensure!(
@@ -36,7 +39,7 @@ impl Suite {
         Ok(suite)
     }
 
-    fn from_part(part: Part) -> Suite {
+    fn from_part(part: LabPart) -> Suite {
         let mut tests: Vec<TestPair> = Vec::new();
         for test in part.tests() {
             let go_name = lab::go_test_name(test.function);

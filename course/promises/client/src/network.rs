@@ -3,8 +3,8 @@
 use crossbeam_channel::unbounded;
 use labrpc::{
     ClientEnd, Contents, Departure, Failure, Latency, Network, Observer, Receiver, Request, Running, Server,
-    Service, Step, TaskName, current_task, go, idle_threads, limit_threads, make_service, running,
-    set_observer, shortage, thread_census,
+    Service, Step, TaskName, current_task, go, idle_threads, make_service, running,
+    set_observer, thread_census,
 };
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -190,7 +190,5 @@ fn tasks() {
         std::thread::yield_now();
     }
     assert!(idle_threads() > 0);
-    limit_threads(1000);
-    assert_eq!(shortage(), None);
-    assert!(!thread_census().is_empty() && !labrpc::OTHERS_HAVE_THEM.is_empty());
+    assert!(!thread_census().is_empty());
 }

@@ -343,7 +343,7 @@ impl ClassRun<'_> {
             self.write_ledger(results, &ledger)?;
             let solutions = read_solutions(&ledger, self.lab());
             let find_resemblance = |solution: &Option<Solution>| {
-                if !handin::provided_raft::solves(options.lab_part()) {
+                if !handin::provided_raft::solves(options.part) {
                     return None;
                 }
                 let entry = resemblances.entry(solution.clone()?);
@@ -400,7 +400,7 @@ impl ClassRun<'_> {
 }
 
 fn assignment_title(options: &Options) -> String {
-    format!("Lab {}", options.lab_part())
+    format!("Lab {}", options.part)
 }
 
 /// Reads `corrections.csv`, and appends a line for each file that `--is FILE=STUDENT` assigns. The
@@ -583,7 +583,7 @@ fn print_final_report(
         "The grades cannot be imported, because the assessment lacks problems. See above."
     );
     if let Some(book) = run.data.grade_book {
-        let part = run.configuration.options.lab_part();
+        let part = run.configuration.options.part;
         let is_named = run.configuration.settings.column.is_some();
         book.check_column(run.lab().number(), &part.to_string(), is_named)?;
     }

@@ -233,10 +233,10 @@ fn check_same_lab_part(
     let Ok(Some(words)) = results.read_grader_args() else {
         return Ok(());
     };
-    let part = options.lab_part();
+    let part = options.part;
     let graded_part = match GraderArgs::parse(&words)?.get("part") {
         Some(name) => name.parse().unwrap_or(part),
-        None => parse_options(&[])?.lab_part(),
+        None => parse_options(&[])?.part,
     };
     ensure!(
         graded_part == part || arguments.forgets("part"),

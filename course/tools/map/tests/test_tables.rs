@@ -72,7 +72,7 @@ fn manual_lists_every_extra_test_and_whether_it_is_simulated() {
         let name = test.function.trim_start_matches("test_");
         let name = name.trim_end_matches("_extra");
         let mode = if test.is_simulated { ", simulated" } else { "" };
-        let row_start = format!("| `{name}` | {}{mode} |", test.lab_part());
+        let row_start = format!("| `{name}` | {}{mode} |", test.part);
         if !page.contains(&row_start) {
             missing.push(row_start);
         }
@@ -84,7 +84,7 @@ fn manual_lists_every_extra_test_and_whether_it_is_simulated() {
 /// each worth the same number of points.
 fn format_points_row(group: &[GradedTest]) -> String {
     let first = &group[0];
-    let mut label = format!("{}: {}", first.lab_part(), test_number(first));
+    let mut label = format!("{}: {}", first.part, test_number(first));
     if let [_, .., last] = group {
         label += &format!(" to {}", test_number(last));
     }
@@ -99,9 +99,7 @@ fn assignments_state_the_points_of_each_test() {
     for (page, lab) in ASSIGNMENT_PAGES {
         let tests = listed_tests(lab);
         let groups = tests.chunk_by(|a, b| {
-            a.lab_part() == b.lab_part()
-                && a.points == b.points
-                && a.is_extra_credit == b.is_extra_credit
+            a.part == b.part && a.points == b.points && a.is_extra_credit == b.is_extra_credit
         });
         let expected: Vec<String> = groups.map(format_points_row).collect();
 

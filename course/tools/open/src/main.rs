@@ -60,7 +60,7 @@ fn main() -> ExitCode {
 }
 
 fn open(cli: &Cli) -> Result<()> {
-    let part = cli.grading.lab_part();
+    let part = cli.grading.part;
     let is_minimal = cli.grading.is_minimal();
     ensure!(
         !cli.with_raft || part == LabPart::Lab3A,

@@ -15,25 +15,12 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The earlier names of features. They still select checks and solutions.
-pub const RENAMED_FEATURES: [(&str, &str); 3] = [
-    ("gallery", "grader"),
-    ("faults", "grader-faults"),
-    ("wasteful", "cost"),
-];
-
 /// All solutions, by name.
 pub struct Solutions(BTreeMap<String, Solution>);
 
 impl Solutions {
     pub fn get(&self, name: &str) -> Result<&Solution> {
-        let mut current_name = name.to_string();
-        for (old, new) in RENAMED_FEATURES {
-            if let Some(rest) = name.strip_prefix(&format!("{old}/")) {
-                current_name = format!("{new}/{rest}");
-            }
-        }
-        self.0.get(&current_name).with_context(|| {
+        self.0.get(name).with_context(|| {
             format!(
                 "there is no solution \"{name}\". \
                  Solutions are named FEATURE/NAME, like grader/deadlock."

@@ -1,34 +1,10 @@
 //! The list of all checks, and the patterns that select from it.
 
-use crate::case::{self, Base, RENAMED_FEATURES, Script, Solution, Step};
+use crate::case::{self, Base, Script, Solution, Step};
 use crate::checks::{self, FUNCTION_CHECKS};
 use crate::context::{Context, Repository};
 use anyhow::{Context as _, Result, bail, ensure};
 use regex_lite::Regex;
-
-/// The earlier names of single checks, each with today's name. They still select the checks.
-const RENAMED_CHECKS: [(&str, &str); 17] = [
-    ("arm/39-bits", "platforms/arm-39-bits"),
-    ("arm/same-runs", "platforms/arm-same-runs"),
-    ("arm/simulator", "platforms/arm-simulator"),
-    ("mutants/audit-stale-read", "hunt/audit-stale-read"),
-    (
-        "mutants/audits-in-other-styles",
-        "hunt/audits-in-other-styles",
-    ),
-    ("mutants/blindness", "hunt/blindness"),
-    ("mutants/call-sites", "diagnoses/call-sites"),
-    ("mutants/own-thread-names", "diagnoses/own-thread-names"),
-    ("mutants/promising-handler", "diagnoses/promising-handler"),
-    ("mutants/replays", "hunt/replays"),
-    ("mutants/service-audit", "hunt/service-audit"),
-    ("mutants/service-rules", "diagnoses/service-rules"),
-    ("right/wire-formats", "wire-formats/correct-solution"),
-    ("systems/aarch64", "platforms/aarch64"),
-    ("systems/macos", "platforms/macos"),
-    ("systems/musl", "platforms/musl"),
-    ("systems/oldest-rust", "platforms/oldest-rust"),
-];
 
 pub struct Check<'a> {
     /// FEATURE/NAME.
@@ -62,22 +38,6 @@ impl Check<'_> {
             _ => None,
         };
         (feature.to_string(), base)
-    }
-
-    /// Returns today's name and any earlier ones.
-    fn all_names(&self) -> Vec<String> {
-        let mut names = vec![self.name.clone()];
-        for (old, new) in RENAMED_FEATURES {
-            if let Some(rest) = self.name.strip_prefix(&format!("{new}/")) {
-                names.push(format!("{old}/{rest}"));
-            }
-        }
-        for (old, new) in RENAMED_CHECKS {
-            if self.name == new {
-                names.push(old.to_string());
-            }
-        }
-        names
     }
 }
 
@@ -133,7 +93,7 @@ impl<'a> Catalog<'a> {
             let regex = compile_glob(pattern)?;
             let mut has_match = false;
             for check in &self.checks {
-                if check.all_names().iter().any(|name| regex.is_match(name)) {
+                if regex.is_match(&check.name) {
                     has_match = true;
                     if !selected.iter().any(|other| other.name == check.name) {
                         selected.push(check);

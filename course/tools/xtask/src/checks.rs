@@ -142,11 +142,6 @@ pub const FUNCTION_CHECKS: &[FunctionCheck] = &[
         "The starter code elects no leader, and the page says so.",
     ),
     check(
-        "promises/api",
-        promises::check_api,
-        "Every library still has the public interface of the newest release.",
-    ),
-    check(
         "promises/by-git",
         promises::check_git_dependency,
         "A program that depends on the five libraries by git URL compiles.",

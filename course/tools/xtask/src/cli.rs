@@ -128,14 +128,6 @@ pub enum JudgeCommand {
     },
     /// Takes a screenshot of the failure report for the first seed with which a test fails
     Draw(DrawOptions),
-    /// The same as course/check --of mutants
-    Mutants { names: Vec<String> },
-    /// The same as course/check --of right
-    Right { names: Vec<String> },
-    /// The same as course/check --of grader
-    Gallery { names: Vec<String> },
-    /// The same as course/check --of cost
-    Wasteful { names: Vec<String> },
 }
 
 #[derive(Args)]

@@ -4,7 +4,6 @@
 //! which lists the checks, and `runner.rs`, which runs them.
 #![forbid(unsafe_code)]
 
-mod api;
 mod case;
 mod catalog;
 mod checks;
@@ -78,14 +77,6 @@ fn check(repository: &Repository, options: &CheckOptions) -> Result<Outcome> {
 }
 
 fn judge(repository: &Repository, command: JudgeCommand) -> Result<Outcome> {
-    let check_feature = |feature: &str, names| {
-        let options = CheckOptions {
-            of: Some(feature.to_string()),
-            names,
-            ..CheckOptions::default()
-        };
-        check(repository, &options)
-    };
     match command {
         JudgeCommand::Times { names } => surveys::times::run(repository, &names),
         JudgeCommand::Diagnoses { names } => surveys::diagnoses::run(repository, &names),
@@ -110,9 +101,5 @@ fn judge(repository: &Repository, command: JudgeCommand) -> Result<Outcome> {
             })
         }
         JudgeCommand::Draw(options) => surveys::draw::run(repository, &options),
-        JudgeCommand::Mutants { names } => check_feature("mutants", names),
-        JudgeCommand::Right { names } => check_feature("right", names),
-        JudgeCommand::Gallery { names } => check_feature("grader", names),
-        JudgeCommand::Wasteful { names } => check_feature("cost", names),
     }
 }

@@ -9,7 +9,4 @@ mod spawn_failure;
 
 pub use cgroup::{CgroupLimit, cgroup_limit, cgroup_memory_limit, throttled_time};
 pub(crate) use spawn_failure::explain_spawn_failure;
-pub use spawn_failure::{
-    OTHERS_HAVE_THREADS_CODE, OTHERS_HAVE_THREADS_MESSAGE, others_have_threads,
-    record_thread_allowance,
-};
+pub use spawn_failure::{OTHERS_HAVE_THREADS_CODE, others_have_threads, record_thread_allowance};

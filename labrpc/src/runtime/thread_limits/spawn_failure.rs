@@ -6,8 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 /// The sentence that is added to a "cannot start a thread" error if other processes used up the
 /// thread limit.
-pub const OTHERS_HAVE_THREADS_MESSAGE: &str =
-    "Other processes of the same user have taken the rest";
+const OTHERS_HAVE_THREADS_MESSAGE: &str = "Other processes of the same user have taken the rest";
 
 /// The exit code of a process that cannot start a thread because other processes used up the limit.
 pub const OTHERS_HAVE_THREADS_CODE: i32 = 75;

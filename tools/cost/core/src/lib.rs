@@ -16,7 +16,6 @@
 
 mod cli;
 mod comparison;
-mod compat;
 mod hotspots;
 mod metrics;
 mod profiler;
@@ -25,5 +24,4 @@ mod workload;
 
 pub use cli::main;
 pub use comparison::find_inefficiencies;
-pub use compat::*;
 pub use workload::{Client, measure, takes_snapshots};

@@ -15,7 +15,6 @@
 #[path = "../../report/src/analysis/mod.rs"]
 #[allow(dead_code, reason = "the rest of the module is used by `report`")]
 mod analysis;
-mod compat;
 mod examination;
 mod votes;
 
@@ -24,6 +23,5 @@ pub use analysis::durability::{
 };
 pub use analysis::safety::has_safety_violation;
 pub use analysis::safety::rule_counts::RuleCounts;
-pub use compat::*;
 pub use examination::{Examination, examine_and_count, examine_recording};
 pub use votes::{Candidacy, RivalRequest, VoteFormat};

@@ -34,7 +34,6 @@ const MAX_LABEL_CHARS: usize = 400;
 
 /// What ended a test.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum FailureKind {
     /// A check of the test or of the harness failed.
     #[default]
@@ -53,7 +52,6 @@ pub enum FailureKind {
 
 /// A diagnosis in its final wording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Explanation {
     /// The line that follows "Why: ".
     pub summary: String,
@@ -110,7 +108,6 @@ impl fmt::Display for Artifacts {
 /// Why a test failed. It displays as the whole message, with its parts in the order of the fields.
 /// A part may have several lines, or be empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Failure {
     /// What ended the test.
     pub kind: FailureKind,

@@ -14,7 +14,7 @@ pub fn check_hidden_tests_compile(options: &Options, scratch_dir: &Path) -> Resu
     let Some(hidden) = options.hidden_tests() else {
         return Ok(());
     };
-    let part = options.lab_part();
+    let part = options.part;
     workspace::copy(&options.workspace, scratch_dir)?;
     workspace::write_empty_student_files(scratch_dir)?;
     read_starter(part.lab(), scratch_dir)?

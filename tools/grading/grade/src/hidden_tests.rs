@@ -53,7 +53,6 @@ const EARLIER_HARNESS_CALL: &str = "harness::run_with_simulated(";
 
 /// What students learn about a hidden test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-#[non_exhaustive]
 pub enum HiddenFeedback {
     /// Its name, whether it passed, and its points.
     Result,
@@ -118,7 +117,7 @@ impl HiddenTests {
 
     /// Returns the tests that belong to `part`.
     pub(crate) fn tests(&self, part: LabPart) -> Vec<&'static GradedTest> {
-        let is_in_part = |test: &&GradedTest| part.includes(test.lab_part());
+        let is_in_part = |test: &&GradedTest| part.includes(test.part);
         let tests = self.modules.iter().flat_map(|module| module.tests);
         tests.filter(is_in_part).collect()
     }
@@ -194,7 +193,7 @@ impl HiddenTests {
                 self.source_for(module, part),
             )?;
             declarations += &format!("pub mod r#{name};\n");
-            let is_in_part = |test: &&GradedTest| part.includes(test.lab_part());
+            let is_in_part = |test: &&GradedTest| part.includes(test.part);
             for GradedTest { function, .. } in module.tests.iter().filter(is_in_part) {
                 imports += &format!("use self::r#{name}::{function};\n");
                 functions += &format!("{function} ");
@@ -240,7 +239,7 @@ impl HiddenTests {
                 .tests
                 .iter()
                 .find(|test| Some(test.function) == function);
-            if test.is_some_and(|test| part.includes(test.lab_part())) && !item.is_ignored {
+            if test.is_some_and(|test| part.includes(test.part)) && !item.is_ignored {
                 continue;
             }
             // A macro's body may add `#[ignore]` to a graded test. Only `#[test]` detects that.
@@ -337,7 +336,7 @@ impl TestModule {
     /// the tests that it names are for other parts.
     fn may_test(&self, part: LabPart) -> bool {
         if self.error.is_none() {
-            return self.tests.iter().any(|test| part.includes(test.lab_part()));
+            return self.tests.iter().any(|test| part.includes(test.part));
         }
         let words = self
             .source
@@ -376,7 +375,7 @@ fn describe_test(function: &str, is_simulated: bool) -> Result<GradedTest> {
         "rename {function}, because one of the lab's tests has that name"
     );
     Ok(GradedTest {
-        part: part.nearest_original(),
+        part,
         function: function.to_string().leak(),
         problem: format!("{PROBLEM_PREFIX}{}", name.replace('_', " ")).leak(),
         points: 0.0,

@@ -259,7 +259,7 @@ impl GradingJob {
         }
 
         let solution = submission.solution;
-        let part = self.options.lab_part();
+        let part = self.options.part;
         let workspace = &self.options.workspace;
         if let Some(message) = starter::detect_handed_out_code(&solution, part, workspace) {
             if !self.options.is_minimal() || message != provided_raft::NO_POINTS_MESSAGE {
@@ -374,7 +374,7 @@ impl GradingJob {
         if time_left < MIN_TIME_TO_START_SIMULATION {
             return Ok(HuntResult::skipped(OUT_OF_TIME_MESSAGE));
         }
-        let part = self.options.lab_part();
+        let part = self.options.part;
         let first_seed = self.options.first_seed;
         self.print_stage_heading(&format!(
             "hunting for bugs with --hunt {} --first-seed {first_seed}",

@@ -12,10 +12,8 @@
 
 mod build;
 mod cli;
-mod compat;
 mod console;
 mod cpu_contention;
-mod exact_part;
 mod hidden_check;
 mod hidden_source;
 mod hidden_tests;
@@ -47,7 +45,6 @@ mod work_dir;
 pub mod workspace;
 
 pub use cli::{CLASS_RUN_ENV_VAR, main};
-pub use compat::*;
 pub use hidden_check::check_hidden_tests_compile;
 pub use hidden_tests::{HiddenFeedback, HiddenTests, is_hidden_test};
 pub use lab;

@@ -1,6 +1,5 @@
 //! The grading options that `grade handin` and `grade prepare` share, and their validation.
 
-use crate::exact_part::ExactPart;
 use crate::hidden_tests::{HiddenFeedback, HiddenTests};
 use crate::release::find_release;
 use crate::results::round_points;
@@ -12,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::builder::NonEmptyStringValueParser;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Parser, ValueEnum, value_parser};
-use lab::{GradedTest, LabPart, Part};
+use lab::{GradedTest, LabPart};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::OnceLock;
@@ -113,13 +112,9 @@ pub struct Options {
     /// Grade even if this machine has no sandbox. A submission can then change your files.
     #[arg(long)]
     no_sandbox: bool,
-    // This must come before `part`, because clap consumes the value when it fills in that field.
-    #[command(flatten)]
-    exact_part: ExactPart,
     /// The part of the lab to grade: 2, 2A, 2B, 2C, 2D, 3, 3A or 3B.
-    #[arg(long, value_name = "PART", default_value_t = Part::Lab3A)]
-    #[arg(value_parser = |text: &str| text.parse().map(LabPart::nearest_original))]
-    pub part: Part,
+    #[arg(long, value_name = "PART", default_value_t = LabPart::Lab3A)]
+    pub part: LabPart,
     #[arg(long, value_delimiter = ',', value_name = "LIST", help = points_help_text())]
     points: Option<Vec<f64>>,
     /// Require the bonus tests of 3A for full marks, instead of counting them as extra credit.
@@ -292,11 +287,6 @@ pub fn forwarded_args(matches: &ArgMatches) -> String {
 }
 
 impl Options {
-    /// Returns the part to grade. Unlike the field `part`, this tells 2D from Lab 2.
-    pub fn lab_part(&self) -> LabPart {
-        self.exact_part.refine(self.part)
-    }
-
     /// Returns a copy of these options with `--deadline` set to `deadline` seconds.
     pub fn with_deadline(&self, deadline: u64) -> Options {
         Options {
@@ -369,7 +359,7 @@ impl Options {
     pub fn workspace_rule(&self) -> WorkspaceRule {
         WorkspaceRule {
             folder: self.solution_folder.clone(),
-            part: Some(self.lab_part()),
+            part: Some(self.part),
             lab_workspace: Some(self.workspace.clone()),
         }
     }
@@ -402,7 +392,7 @@ impl Options {
     /// Results are stored under this text. It has only values that the instructor gave, so that it
     /// stays the same if a release changes a default.
     pub fn describe_test_conditions(&self) -> String {
-        let mut text = format!("--part {}", self.lab_part());
+        let mut text = format!("--part {}", self.part);
         if self.time == Clock::Simulated {
             text += " --time simulated";
         }
@@ -454,7 +444,7 @@ impl Options {
 
     /// Returns the part's regular tests and its extra tests.
     fn part_tests(&self) -> [&'static [GradedTest]; 2] {
-        let part = self.lab_part();
+        let part = self.part;
         let extra_tests = if self.all_extra {
             part.extra_tests()
         } else {
@@ -479,7 +469,7 @@ impl Options {
         let points = self.regular_test_points()?;
         let mut tests: Vec<_> = regular_tests.iter().zip(points).collect();
         if let Some(hidden) = &self.hidden {
-            let hidden_tests = hidden.tests(self.lab_part()).into_iter();
+            let hidden_tests = hidden.tests(self.part).into_iter();
             tests.extend(hidden_tests.map(|test| (test, self.hidden_points)));
         }
         if let Some(policy) = self.extra {
@@ -549,7 +539,7 @@ impl Options {
     /// Returns whether `test` is needed for full marks. If not, its points are extra credit.
     pub fn counts_toward_full_marks(&self, test: &GradedTest) -> bool {
         // A test is extra credit only when its part is graded alone. With `--part 3`, it is not.
-        let is_extra_credit = test.is_extra_credit && self.lab_part() == test.lab_part();
+        let is_extra_credit = test.is_extra_credit && self.part == test.part;
         !test.is_extra() && (self.require_bonus || !is_extra_credit)
     }
 
@@ -629,7 +619,7 @@ impl Options {
             );
         }
         if let Some(hidden) = &self.hidden {
-            hidden.validate(self.lab_part(), &self.workspace)?;
+            hidden.validate(self.part, &self.workspace)?;
             ensure!(
                 self.hidden_points.is_finite() && self.hidden_points >= 0.0,
                 "--hidden-points: expected a number that is 0 or more"
@@ -643,7 +633,7 @@ impl Options {
     /// Fails if `--minimal` is combined with tests or checks that the minimal handout lacks.
     pub fn validate_minimal(&self) -> Result<()> {
         ensure!(
-            !self.minimal || self.lab_part() != LabPart::Lab2D,
+            !self.minimal || self.part != LabPart::Lab2D,
             "the minimal handout has no tests for 2D. Leave out MINIMAL=1 or --minimal, or assign \
              3B instead."
         );
@@ -692,16 +682,16 @@ impl Options {
     /// Fails if an option needs a Raft feature that the chosen part of the lab does not include.
     /// For example, `--hunt` needs persistence, so it cannot be used with Lab 2A.
     fn validate_options_suit_lab_part(&self) -> Result<()> {
-        if self.extra.is_some() && self.lab_part() == LabPart::Lab2D {
+        if self.extra.is_some() && self.part == LabPart::Lab2D {
             bail!("--extra: part 2D has no extra tests. Use --part 2C or --part 2.");
         }
-        if self.extra.is_some() && self.lab_part().extra_tests().is_empty() {
+        if self.extra.is_some() && self.part.extra_tests().is_empty() {
             bail!("--extra: Lab 2's extra tests need persistence. Use --part 2C or --part 2.");
         }
-        if self.hunt.is_some() && matches!(self.lab_part(), LabPart::Lab2A | LabPart::Lab2B) {
+        if self.hunt.is_some() && matches!(self.part, LabPart::Lab2A | LabPart::Lab2B) {
             bail!("--hunt: the hunt needs persistence. Use --part 2C or --part 2.");
         }
-        if self.cost && self.lab_part() == LabPart::Lab2A {
+        if self.cost && self.part == LabPart::Lab2A {
             bail!("--cost: measuring needs log replication. Use --part 2B, 2C or 2.");
         }
         Ok(())

@@ -127,7 +127,7 @@ impl TestRunner<'_> {
     /// worse than in correct solutions. The runner's binary must be the one that was built for
     /// `--cost`.
     pub fn find_inefficiencies(&self, timeout: Duration) -> Vec<String> {
-        let part = self.options.lab_part();
+        let part = self.options.part;
         let package = part.lab().package();
         let function = format!("cost_{package}");
         let measure = |simulation| match self.run_sandboxed(

@@ -52,7 +52,6 @@ pub struct Submission {
 
 /// A submission, and where in it the solution was found.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct FoundSolution {
     /// The files to grade, and the notes about them.
     pub submission: Submission,

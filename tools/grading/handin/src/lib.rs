@@ -3,7 +3,6 @@
 #![forbid(unsafe_code)]
 
 mod atomic_write;
-mod compat;
 pub mod handout;
 pub mod inline_modules;
 mod mod_declarations;
@@ -15,6 +14,5 @@ pub mod tar_writer;
 use {libc as _, rustix as _};
 
 pub use atomic_write::write_atomically;
-pub use compat::*;
 pub use inline_modules::MAX_FILE_BYTES;
 pub use solution::Solution;

@@ -12,7 +12,6 @@
 #![forbid(unsafe_code)]
 
 mod checks;
-mod compat;
 mod encoding;
 mod paths;
 mod resolve;
@@ -22,7 +21,6 @@ mod tokens;
 mod violation;
 
 pub use checks::{UnsearchableExpansion, check_dep_info, check_expanded, check_source};
-pub use compat::*;
 pub use encoding::{EncodingError, decode_source};
 pub use tokens::{is_same_code, tokens_without_docs_and_formatting};
 pub use violation::{Violation, is_rule};

@@ -75,7 +75,10 @@ fn shared_state_is_forbidden() {
         "use labrpc::{Observer, set_observer};",
         "labrpc::set_observer",
     );
-    assert_forbidden("labrpc::limit_threads(3);", "labrpc::limit_threads");
+    assert_forbidden(
+        "labrpc::record_thread_allowance(3);",
+        "labrpc::record_thread_allowance",
+    );
     assert_forbidden("labrpc::shortage();", "labrpc::shortage");
 }
 

@@ -32,7 +32,6 @@ mod batch;
 mod checked_cluster;
 mod cli;
 mod commands;
-mod compat;
 mod coverage;
 mod fault;
 mod fork_server;
@@ -59,8 +58,6 @@ pub use audit::{AcknowledgedAppend, ServiceAudit};
 pub use checked_cluster::CheckedCluster;
 pub use cli::main;
 pub use cluster::{Incarnation, NodeDriver};
-#[doc(hidden)]
-pub use compat::*;
 pub use fault::Fault;
 pub use runner::HuntTarget;
 pub use scenario::Scenario;

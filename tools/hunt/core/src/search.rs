@@ -47,7 +47,6 @@ pub struct SearchProgress {
 
 /// The result of a search.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct FinishedSearch {
     /// The number of trials that passed before one failed or the time ran out.
     pub runs: u64,

@@ -30,7 +30,6 @@ const TRIAL_OVERHEAD_MS: u64 = 4000;
 
 /// A failure that a search found, before and after shrinking.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Finding {
     /// The trial in which the failure was first found.
     pub first: Trial,

@@ -39,7 +39,6 @@ impl Scenario {
 
 /// The result of one trial. The default is a pass.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct FinishedTrial {
     /// The failure, or `None` if the trial passed.
     pub failure: Option<Failure>,

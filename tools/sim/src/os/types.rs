@@ -11,7 +11,6 @@ pub struct TerminalSize {
 
 /// What ended a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ExitCause {
     /// It exited with a code.
     Exited,
@@ -23,7 +22,6 @@ pub enum ExitCause {
 
 /// What happened on standard input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum StdinEvent {
     /// A byte arrived, and was discarded.
     Input,

@@ -306,19 +306,6 @@ fn check_same_machine_layout(
     Ok(())
 }
 
-#[doc(hidden)]
-#[deprecated(note = "`prepare` and `check_wal_exists` need no markers")]
-pub fn add_missing_markers(folder: &Path, server_count: usize) -> Result<()> {
-    let has_data = (0..server_count).any(|server| wal_path(folder, server).exists());
-    let has_markers = (0..server_count).any(|server| marker_path(folder, server).exists());
-    if has_data && !has_markers {
-        for server in 0..server_count {
-            durable_file::write(&marker_path(folder, server), &[])?;
-        }
-    }
-    Ok(())
-}
-
 /// Fails if a server's write-ahead log is missing. Call this only after [`prepare`], so that a
 /// missing log means that the server has lost its data.
 pub fn check_wal_exists(folder: &Path, server: usize) -> Result<()> {

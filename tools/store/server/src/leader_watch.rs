@@ -47,14 +47,6 @@ impl LeaderWatch {
         }
     }
 
-    #[doc(hidden)]
-    #[deprecated(note = "split into `new` and `start_probing`")]
-    pub fn start(ends: &[ClientEnd]) -> Arc<LeaderWatch> {
-        let watch = LeaderWatch::new(ends.len());
-        watch.start_probing(ends);
-        watch
-    }
-
     /// Records whether this server believes that it is the leader.
     pub fn set_is_leader(&self, is_leader: bool) {
         self.is_leader.store(is_leader, Ordering::Relaxed);

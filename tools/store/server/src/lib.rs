@@ -20,7 +20,6 @@ pub mod backup;
 pub mod clerk_pool;
 pub mod clerk_process;
 mod command;
-mod compat;
 pub mod control;
 pub mod data_dir;
 mod durable_file;
@@ -42,8 +41,6 @@ pub mod save_monitor;
 mod session;
 pub mod wal;
 mod witness;
-
-pub use compat::*;
 
 /// Exits the process. If `result` is an error, prints it and exits with code 1.
 pub fn exit_with(result: anyhow::Result<()>) -> ! {

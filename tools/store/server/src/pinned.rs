@@ -9,7 +9,6 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{self, Path, PathBuf};
 
 /// An open file or folder, and the path at which it belongs.
-#[non_exhaustive]
 pub struct PinnedPath {
     path: PathBuf,
     /// A relative path would follow the working directory if that was moved.

@@ -33,7 +33,6 @@ struct Delivery {
 
 /// A delivery that no correct Raft makes.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Violation {
     /// The server that made the delivery.
     pub server: usize,

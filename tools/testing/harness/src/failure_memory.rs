@@ -11,7 +11,6 @@ const MEMORY_FILE: &str = "debug/next-last-failure";
 
 /// How a failed run was built and started. A seed replays a run only in the same way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum RunKind {
     /// A test in real time.
     RealTime,
@@ -25,7 +24,6 @@ pub enum RunKind {
 
 /// What is known about a failure's other seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum FailureFrequency {
     /// Too few other seeds were tried.
     Unknown,
@@ -37,7 +35,6 @@ pub enum FailureFrequency {
 
 /// A failure that may not have been fixed yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RememberedFailure {
     /// How the run was built and started.
     pub kind: RunKind,

@@ -6,7 +6,6 @@ use std::process::{ExitCode, Termination};
 pub use inventory::submit;
 
 /// A function with the attribute.
-#[non_exhaustive]
 pub struct RegisteredTest {
     test: Test,
     module: &'static str,

@@ -6,10 +6,8 @@
 #![forbid(unsafe_code)]
 
 mod anomaly;
-mod compat;
 mod explanation;
 mod recorder;
 
 pub use anomaly::{ReadAnomaly, find_read_anomaly};
-pub use compat::*;
 pub use recorder::History;

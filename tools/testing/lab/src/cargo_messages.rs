@@ -20,12 +20,10 @@ struct Artifact {
     target: String,
     manifest: PathBuf,
     executable: Option<PathBuf>,
-    files: Vec<String>,
 }
 
 /// An executable that cargo built.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Executable<'a> {
     /// The absolute path of the executable.
     pub path: &'a Path,
@@ -35,7 +33,6 @@ pub struct Executable<'a> {
 
 /// An error from the compiler.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct CompilerError {
     /// The error's message, without any source code.
     pub message: String,
@@ -89,20 +86,6 @@ impl CargoMessages {
         Some(self.executables(target).last()?.path.to_path_buf())
     }
 
-    /// Returns the folder that contains cargo's `deps` folder, which Cargo 1.100 no longer has.
-    /// This remains only for released programs. Use `cargo metadata` instead.
-    #[doc(hidden)]
-    pub fn build_dir(&self) -> Option<PathBuf> {
-        for artifact in &self.artifacts {
-            for file in &artifact.files {
-                if let Some((build_dir, _)) = file.rsplit_once("/deps/") {
-                    return Some(build_dir.into());
-                }
-            }
-        }
-        None
-    }
-
     /// Returns the compiler's errors. There are none with `json-render-diagnostics`, because cargo
     /// then prints them itself.
     pub fn errors(&self) -> &[CompilerError] {
@@ -127,10 +110,6 @@ impl Artifact {
             target: text(&message["target"]["name"]),
             manifest: text(&message["manifest_path"]).into(),
             executable: message["executable"].as_str().map(PathBuf::from),
-            files: array_elements(&message["filenames"])
-                .iter()
-                .map(text)
-                .collect(),
         }
     }
 }
@@ -194,6 +173,5 @@ mod tests {
         assert!(last.ends_with("two"));
         assert_eq!(messages.executable_path("raft"), None);
         assert_eq!(messages.other_output(), "a line from a build script\n");
-        assert_eq!(messages.build_dir(), Some("/a \"b\"\\/debug".into()));
     }
 }

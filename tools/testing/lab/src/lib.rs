@@ -3,9 +3,7 @@
 #![forbid(unsafe_code)]
 
 mod cargo_messages;
-mod compat;
 mod go_names;
-mod original_part;
 mod part;
 mod quiet_cargo;
 mod rubric;
@@ -20,9 +18,7 @@ mod written_parts;
 use {indexmap as _, memchr as _, serde_core as _};
 
 pub use cargo_messages::{CargoMessages, CompilerError, Executable};
-pub use compat::*;
 pub use go_names::go_test_name;
-pub use original_part::Part;
 pub use part::{Lab, LabPart, ParsePartError};
 pub use quiet_cargo::quiet_cargo;
 pub use rubric::{DEFAULT_TIME_LIMIT, GradedTest, time_limit};

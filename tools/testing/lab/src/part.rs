@@ -55,7 +55,6 @@ impl Lab {
 
 /// A value of the `LAB` variable: a whole lab, or one part of a lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum LabPart {
     /// Parts 2A to 2C. The optional part 2D is not included.
     Lab2,

@@ -3,7 +3,6 @@
 //! All tools get these facts from here. `cargo test -p map` checks the pages of the manual that
 //! repeat them.
 
-use crate::original_part::Part;
 use crate::part::{Lab, LabPart};
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -15,9 +14,8 @@ pub const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(120);
 /// One test in the rubric.
 #[derive(Clone, Copy, Debug)]
 pub struct GradedTest {
-    /// The part of the Go lab that the test belongs to, or [`Part::Lab2`] for a test of 2D. Prefer
-    /// [`GradedTest::lab_part`].
-    pub part: Part,
+    /// The part of the lab that the test belongs to.
+    pub part: LabPart,
     /// The name of the test's function in the test binary.
     pub function: &'static str,
     /// The test's problem name on Autolab, such as "01 initial election". The number is its
@@ -49,7 +47,7 @@ const fn scored(
 ) -> GradedTest {
     GradedTest {
         // `collect_numbered_tests` fills in the real part, and adds the number to the problem name.
-        part: Part::Lab2A,
+        part: LabPart::Lab2A,
         function,
         problem: name,
         points,
@@ -80,14 +78,6 @@ impl GradedTest {
     const fn simulated(mut self) -> GradedTest {
         self.is_simulated = true;
         self
-    }
-
-    /// The part of the lab that the test belongs to.
-    pub fn lab_part(&self) -> LabPart {
-        match self.part {
-            Part::Lab2 => LabPart::Lab2D,
-            part => part.into(),
-        }
     }
 
     /// Whether this is an extra test, which the Go lab does not have. Extra tests earn no points,
@@ -229,7 +219,7 @@ fn collect_numbered_tests(is_selected: fn(&GradedTest) -> bool) -> Vec<GradedTes
                     format!("{number:02} {}", row.problem)
                 };
                 numbered.push(GradedTest {
-                    part: part.nearest_original(),
+                    part: *part,
                     // The list is stored in a static, so the name is never freed anyway.
                     problem: problem.leak(),
                     ..*row
@@ -270,22 +260,10 @@ impl LabPart {
 
     /// Returns the slice of `tests` that belongs to this part. A part's tests are contiguous.
     fn select_tests(self, tests: &'static [GradedTest]) -> &'static [GradedTest] {
-        let is_in_part = |test: &GradedTest| self.includes(test.lab_part());
+        let is_in_part = |test: &GradedTest| self.includes(test.part);
         let start = tests.iter().take_while(|test| !is_in_part(test)).count();
         let count = tests.iter().filter(|test| is_in_part(test)).count();
         &tests[start..start + count]
-    }
-}
-
-impl Part {
-    /// See [`LabPart::tests`].
-    pub fn tests(self) -> &'static [GradedTest] {
-        LabPart::from(self).tests()
-    }
-
-    /// See [`LabPart::default_extra_tests`].
-    pub fn extra_tests(self) -> &'static [GradedTest] {
-        LabPart::from(self).default_extra_tests()
     }
 }
 
@@ -333,7 +311,7 @@ mod tests {
     #[test]
     fn function_names_end_with_their_part() {
         for test in SCORED_TESTS.iter() {
-            let suffix = format!("_{}", test.lab_part()).to_lowercase();
+            let suffix = format!("_{}", test.part).to_lowercase();
             assert!(test.function.ends_with(&suffix), "{test:?}");
         }
     }

@@ -6,13 +6,11 @@
 //! | [`LogLine`] | `  1234.567 S2  L5   AppendEntries  text` |
 #![forbid(unsafe_code)]
 
-mod compat;
 mod log_line;
 mod passed_line;
 
 // These crates are dependencies only to select their features. See Cargo.toml.
 use {memchr as _, serde_core as _};
 
-pub use compat::*;
 pub use log_line::{Level, LogLine, LogSource, ServerState, strip_continuation_prefix};
 pub use passed_line::PassedLine;

@@ -27,7 +27,6 @@ impl WatchedStep {
 }
 
 /// A step that missed.
-#[non_exhaustive]
 pub struct MissedStep {
     /// The step, in the step syntax.
     pub step: String,

@@ -14,7 +14,6 @@ const RAFT_METHOD_PREFIX: &str = "Raft.";
 /// How a test differs from one Raft group whose servers are numbered and declared. It displays as
 /// a clause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum OutOfScope {
     /// The test has more than one Raft group, side by side or one after the other.
     SeveralGroups,

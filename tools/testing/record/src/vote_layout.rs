@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 /// The meaning of the fields of a solution's RequestVote. A run with a single election may be too
 /// short to show it, so `make play` learns it from another run.
 #[derive(Clone, Default, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct VoteLayout {
     /// The names of the service and the method.
     pub method: String,

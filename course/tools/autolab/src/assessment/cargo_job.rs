@@ -12,7 +12,7 @@ const MAKEFILE_TEMPLATE_PATH: &str = "course/tools/autolab/autograde-Makefile-ca
 /// Returns the job's Makefile, which is the template preceded by the instructor's settings.
 pub fn render_makefile(options: &Options) -> Result<String> {
     let template = String::from_utf8(read_workspace_file(options, MAKEFILE_TEMPLATE_PATH)?)?;
-    let submission = options.grading.lab_part().submission_file_name();
+    let submission = options.grading.part.submission_file_name();
     let args = options.cargo_script_args()?;
     let rust_version = options.rust_version()?;
     Ok(format!(

@@ -30,7 +30,7 @@ pub fn render_makefile(options: &Options, deadline_secs: u64) -> Result<String> 
     let path = options.grading.workspace.join(MAKEFILE_TEMPLATE_PATH);
     let template = fs::read_to_string(&path)
         .with_context(|| format!("cannot read {} (check --workspace)", path.display()))?;
-    let submission = options.grading.lab_part().submission_file_name();
+    let submission = options.grading.part.submission_file_name();
     let grader_args = options.job_args();
     let rust_version = options.rust_version()?;
     Ok(format!(

@@ -37,7 +37,7 @@ fn main() -> ExitCode {
 /// Writes the tar or the zip, and tells the instructor which Rust version it records.
 fn write_package(options: &Options) -> Result<()> {
     let grading = &options.grading;
-    let warnings = preflight::check_tests(&grading.workspace, &[grading.lab_part()])?;
+    let warnings = preflight::check_tests(&grading.workspace, &[grading.part])?;
     for line in warnings
         .into_iter()
         .chain(grading.describe_remaining_extra_credit())

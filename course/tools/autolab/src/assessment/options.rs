@@ -179,7 +179,7 @@ impl Options {
     pub fn cargo_script_args(&self) -> Result<String> {
         let tests = self.grading.selected_tests()?;
         let points = Vec::from_iter(tests.iter().map(|(_, points)| points.to_string())).join(",");
-        let mut args = format!("--part {} --points {points}", self.grading.lab_part());
+        let mut args = format!("--part {} --points {points}", self.grading.part);
         for flag in self.other_grader_args() {
             args += &format!(" {flag}");
         }
@@ -218,7 +218,7 @@ impl Options {
 
     fn validate_cargo_script_args(&self) -> Result<()> {
         ensure!(
-            self.grading.lab_part() != LabPart::Lab2D,
+            self.grading.part != LabPart::Lab2D,
             "--grade-with-cargo grades only the Go lab's tests. Leave it out to grade 2D."
         );
         let unsupported = self

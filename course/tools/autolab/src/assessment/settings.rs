@@ -25,9 +25,9 @@ pub fn render_yaml(
     handout: Option<&str>,
 ) -> Result<String> {
     let name = options.assessment_name();
-    let title = assessment_title(options.grading.lab_part());
+    let title = assessment_title(options.grading.part);
     let description = writeup::describe_full_marks(&options.grading)?;
-    let submission = options.grading.lab_part().submission_file_name();
+    let submission = options.grading.part.submission_file_name();
     let handout = handout.unwrap_or("''");
     let writeup = options.writeup_file_name();
     let problems = render_problem_list(options)?;

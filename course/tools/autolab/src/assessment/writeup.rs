@@ -61,7 +61,7 @@ fn describe_first_steps(options: &Options) -> String {
         ),
         None => "Get the handout from your course staff, unpack it".to_string(),
     };
-    let part = options.grading.lab_part();
+    let part = options.grading.part;
     let graded = match part {
         LabPart::Lab2 => "parts 2A, 2B and 2C".to_string(),
         LabPart::Lab3 => "parts 3A and 3B".to_string(),

@@ -3,7 +3,7 @@
 use super::evenings::world::{DAY, HOUR};
 use super::{TestClass, assert_contains, pack};
 use crate::model::lateness::parse_deadline;
-use grade::lab::Part;
+use grade::lab::LabPart;
 use jiff::SignedDuration;
 use jiff::tz::TimeZone;
 use serde_json::{Map, json};
@@ -141,8 +141,8 @@ fn only_a_correction_changes_the_grade_type() {
 #[test]
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn each_score_reaches_its_problem_when_only_some_tests_run() {
-    let tests = Part::Lab2.tests();
-    let extra_tests = Part::Lab2.extra_tests();
+    let tests = LabPart::Lab2.tests();
+    let extra_tests = LabPart::Lab2.default_extra_tests();
     let regular = tests[4].problem;
     let extra = extra_tests[1].problem;
     for (policy, has_extra_problems) in [("2", true), ("gate", false)] {

@@ -5,7 +5,7 @@
 
 use super::printed_questions::parse_questions;
 use super::{TestClass, assert_contains, pack};
-use grade::lab::Part;
+use grade::lab::LabPart;
 use serde_json::{Map, json};
 use std::fs;
 use std::path::Path;
@@ -19,7 +19,7 @@ fn read_export(name: &str) -> String {
 }
 
 /// Adds a `file` that passes the first tests of `part`, as far as `points` allow.
-fn submit(class: &TestClass, part: Part, file: &str, mut points: f64) {
+fn submit(class: &TestClass, part: LabPart, file: &str, mut points: f64) {
     let mut scores = Map::new();
     for test in part.tests() {
         let score = points.min(test.points);
@@ -37,7 +37,7 @@ fn submit(class: &TestClass, part: Part, file: &str, mut points: f64) {
 }
 
 /// Adds the files of a download. Each earns all points, unless its name starts with an `exception`.
-fn download(class: &TestClass, part: Part, name: &str, exceptions: &[(&str, f64)]) {
+fn download(class: &TestClass, part: LabPart, name: &str, exceptions: &[(&str, f64)]) {
     for file in read_export(&format!("{name}.txt")).lines() {
         let exception = exceptions.iter().find(|(start, _)| file.starts_with(start));
         submit(
@@ -82,9 +82,9 @@ fn a_moodle_class_has_one_question() {
         ("Grace", 25.0),
         ("Hiro", 25.0),
     ];
-    download(&class, Part::Lab2B, "moodle-def-0", &points);
+    download(&class, LabPart::Lab2B, "moodle-def-0", &points);
     run(&class, "moodle-def-0", &format!("--list {MOODLE_ARGS}"), 0);
-    download(&class, Part::Lab2B, "moodle-def-1", &points[..5]);
+    download(&class, LabPart::Lab2B, "moodle-def-1", &points[..5]);
     let output = run(&class, "moodle-def-1", MOODLE_ARGS, 1);
     class.answer(&output, "1 day late, then Jack Moore Jr. gets 90");
     run(&class, "moodle-def-1", MOODLE_ARGS, 0);
@@ -95,7 +95,7 @@ fn a_moodle_class_has_one_question() {
 
     submit(
         &class,
-        Part::Lab2B,
+        LabPart::Lab2B,
         "Thị Hương Nguyễn_28_assignsubmission_file/lab2b-handin.tar",
         35.0,
     );
@@ -107,7 +107,7 @@ fn a_moodle_class_has_one_question() {
     );
     assert_contains(&output, "the course system's 100 stays");
 
-    download(&class, Part::Lab2B, "moodle-def-2", &points[..4]);
+    download(&class, LabPart::Lab2B, "moodle-def-2", &points[..4]);
     class.append_correction(&[("student", "wchen2"), ("adjustment", "5")]);
     let output = run(&class, "moodle-def-2", MOODLE_ARGS, 0);
     assert_eq!(imported(&class, 3), "85.71,70");
@@ -118,7 +118,7 @@ fn a_moodle_class_has_one_question() {
 fn moodles_default_group_is_not_a_team() {
     let class = TestClass::new("");
     let points = [("Team 2", 25.0), ("Logs", 0.0)];
-    download(&class, Part::Lab2B, "moodle-grp-1", &points);
+    download(&class, LabPart::Lab2B, "moodle-grp-1", &points);
     let output = run(&class, "moodle-grp-1", MOODLE_ARGS, 2);
     class.answer(&output, "the work of Nur");
     class.answer(&output, "for the whole team");
@@ -128,7 +128,7 @@ fn moodles_default_group_is_not_a_team() {
         "100,100,71.43,90,71.43,90,100,100,100,100,100,0,0,100,100,,,100,100,100,,"
     );
 
-    download(&class, Part::Lab2B, "moodle-grp-2", &points);
+    download(&class, LabPart::Lab2B, "moodle-grp-2", &points);
     class.append_correction(&[("student", "jnunez + wchen"), ("adjustment", "5")]);
     run(&class, "moodle-grp-2", MOODLE_ARGS, 0);
     assert_eq!(imported(&class, 3), "85.71,85.71,70,70");
@@ -147,7 +147,7 @@ fn an_autolab_class_keeps_its_extensions_and_tweaks() {
         ("mateo", 25.0),
         ("quinn", 0.0),
     ];
-    download(&class, Part::Lab3A, "autolab-final", &points);
+    download(&class, LabPart::Lab3A, "autolab-final", &points);
     let output = run(&class, "autolab-1-at-close", AUTOLAB_ARGS, 0);
     assert_eq!(
         class.points().join(","),
@@ -157,7 +157,7 @@ fn an_autolab_class_keeps_its_extensions_and_tweaks() {
 
     let first_version = "quinn@example.edu_1_lab3-handin.tar";
     for file in [first_version, "jon-email.tar"] {
-        submit(&class, Part::Lab3A, file, 60.0);
+        submit(&class, LabPart::Lab3A, file, 60.0);
     }
     class.append_correction(&[("file", first_version), ("counts", "yes")]);
     class.append_correction(&[

@@ -1,7 +1,7 @@
 //! A test's outcome is a stored fact, and points are arithmetic on top of it.
 
 use super::{TestClass, assert_contains, format_log};
-use grade::lab::Part;
+use grade::lab::LabPart;
 use serde_json::{Value, json};
 
 const HIDDEN_PROBLEM: &str = "hidden secret";
@@ -22,7 +22,7 @@ fn submit_outcomes(class: &TestClass, student: &str, outcomes: &[(&str, bool)]) 
 }
 
 fn outcomes_of_2a(passes: [bool; 2]) -> Vec<(&'static str, bool)> {
-    let names = Part::Lab2A.tests().iter().map(|test| test.problem);
+    let names = LabPart::Lab2A.tests().iter().map(|test| test.problem);
     names.zip(passes).collect()
 }
 
@@ -114,7 +114,10 @@ fn an_update_is_tested_only_on_request() {
 #[test]
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn a_test_that_an_update_adds_counts_only_on_request() {
-    let tests = Part::Lab2C.tests().iter().chain(Part::Lab2C.extra_tests());
+    let tests = LabPart::Lab2C
+        .tests()
+        .iter()
+        .chain(LabPart::Lab2C.default_extra_tests());
     let outcomes: Vec<(&str, bool)> = tests.map(|test| (test.problem, true)).collect();
     let class = TestClass::new("");
     submit_outcomes(&class, "anna", &outcomes);
@@ -171,7 +174,10 @@ fn a_stored_bug_of_the_hunt_and_a_stored_failure_of_a_gate_cost_what_the_policy_
     let class = TestClass::new("");
     submit_outcomes(&class, "anna", &[]);
     let [regular, extra] = ["test_persist1_2c", "test_late_votes_extra"].map(|function| {
-        let mut tests = Part::Lab2C.tests().iter().chain(Part::Lab2C.extra_tests());
+        let mut tests = LabPart::Lab2C
+            .tests()
+            .iter()
+            .chain(LabPart::Lab2C.default_extra_tests());
         tests
             .find(|test| test.function == function)
             .unwrap()

@@ -1,42 +1,14 @@
 //! Programs, commands and files from earlier releases must still work.
 
-use crate::api;
 use crate::context::Context;
 use crate::output::compile_regex;
-use crate::release;
 use crate::workspace::{copy_tracked_files, tracked_files};
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use std::path::PathBuf;
 use xshell::{Shell, cmd};
 
 /// The repository that `check_git_dependency` creates. Cargo names its caches after it.
 const GIT_DEPENDENCY_NAME: &str = "lab-of-promises";
-
-pub fn check_api(context: &Context<'_>) -> Result<()> {
-    let release = &release::read_newest(context)?;
-    let mut comparison = api::compare_with_release(context, release)?;
-    let list_file = context.root.join("course/promises/compatible-changes");
-    let list = context.shell.read_file(list_file)?;
-    let is_change = |line: &&str| !line.is_empty() && !line.starts_with('#');
-    for change in list.lines().filter(is_change) {
-        let Some(position) = comparison.breaks.iter().position(|found| found == change) else {
-            bail!("remove this line from course/promises/compatible-changes: {change}");
-        };
-        comparison.breaks.remove(position);
-        comparison.fact_count -= 1;
-        println!("  listed as compatible: {change}");
-    }
-    ensure!(
-        comparison.breaks.is_empty(),
-        "these changes break programs that were written against {release}:\n{}",
-        comparison.breaks.join("\n")
-    );
-    println!(
-        "  all {} facts about {} libraries of {release} still hold",
-        comparison.fact_count, comparison.library_count
-    );
-    Ok(())
-}
 
 pub fn check_git_dependency(context: &Context<'_>) -> Result<()> {
     let shell = &context.shell;

@@ -28,14 +28,6 @@ fn a_check_that_cannot_run_is_named_in_the_last_line_unless_it_is_left_out() {
 }
 
 #[test]
-fn a_released_name_selects_its_check() {
-    let repository = Repository::new();
-    repository.write("course/checks/grader/one.check", "What: One.\nType: false");
-    let run = repository.run("check gallery/one");
-    run.assert_fails("1 failed: grader/one");
-}
-
-#[test]
 fn resuming_skips_only_what_passed_on_the_same_files() {
     let repository = Repository::new();
     for (name, result) in [("fails", "false"), ("passes", "true")] {

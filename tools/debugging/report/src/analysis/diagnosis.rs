@@ -29,8 +29,6 @@ pub struct Diagnosis {
     context: Vec<Citation>,
     /// When the bug was last seen, if the proof shows only how it began.
     last_seen: Option<Duration>,
-    /// The lines that the deprecated [`event`](Self::event) added.
-    supplied_lines: Vec<String>,
     /// Facts that have no particular time.
     pub(crate) notes: Vec<String>,
     /// The inferred meanings on which the diagnosis may rest.
@@ -76,7 +74,6 @@ impl Diagnosis {
             proof: Vec::new(),
             context: Vec::new(),
             last_seen: None,
-            supplied_lines: Vec::new(),
             notes: Vec::new(),
             assumptions: None,
             rule,
@@ -109,22 +106,6 @@ impl Diagnosis {
     /// Cites an entry that helps to understand the proof, if there is one.
     pub(crate) fn with_context(mut self, citation: Option<Citation>) -> Diagnosis {
         self.context.extend(citation);
-        self
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "use `record::add_failure_evidence`, which shows the recorded event")]
-    pub fn event(mut self, at: Duration, _server: usize, description: String) -> Diagnosis {
-        let prefix = format!("  {}  ", format_time(at));
-        self.supplied_lines.push(wrap_line(&prefix, &description));
-        self
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "the event history shows the place of each event")]
-    pub fn with_source_location(mut self, location: Option<String>) -> Diagnosis {
-        let line = location.map(|location| wrap_line("    ", &location));
-        self.supplied_lines.extend(line);
         self
     }
 
@@ -213,7 +194,6 @@ impl Diagnosis {
 impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut lines = vec![format!("{DIAGNOSIS_PREFIX}{}", self.summary)];
-        lines.extend_from_slice(&self.supplied_lines);
         for note in &self.notes {
             lines.push(wrap_line("  note: ", note));
         }

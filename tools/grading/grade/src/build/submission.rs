@@ -107,7 +107,7 @@ impl Builder<'_> {
         binaries.tests.set_extension("lab");
         fs::rename(&hidden_binary, &binaries.tests).context("cannot rename the test binary")?;
 
-        let part = self.options.lab_part();
+        let part = self.options.part;
         let workspace = self.work_dir.workspace_dir();
         let sources_dir = hidden.install(part, GRADED_TEST_TARGET, &workspace)?;
         let deadline = Instant::now() + time_left;

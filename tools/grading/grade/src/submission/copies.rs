@@ -22,7 +22,6 @@ const MAX_NAMED_COPIES: usize = 5;
 
 /// A complete set of the lab's source files in a submission.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct SolutionCopy {
     /// Where the copy is, such as `.`, `lab3`, `lab3-handin.tar` or `labs.zip/lab3`.
     pub location: String,

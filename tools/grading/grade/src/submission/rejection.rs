@@ -4,7 +4,6 @@ use lab::Lab;
 
 /// Why no solution was taken from a submission.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Rejection {
     /// The explanation for the student.
     pub message: String,
@@ -14,7 +13,6 @@ pub struct Rejection {
 
 /// What is known about the contents of a rejected submission.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub enum RejectionKind {
     /// It has none of the lab's files.
     NoLabFiles,

@@ -11,7 +11,6 @@ use std::path::{Path, PathBuf};
 
 /// The settings that decide which workspace of a submission is graded.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct WorkspaceRule {
     /// The folder that the instructor named.
     pub folder: Option<String>,

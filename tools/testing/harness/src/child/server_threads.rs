@@ -51,7 +51,6 @@ fn with_registry<T>(f: impl FnOnce(&mut Registry) -> T) -> T {
 
 /// The threads of one server, from its start until its crash.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct ServerThreads {
     tag: usize,
 }

@@ -15,7 +15,6 @@ use std::time::Duration;
 
 /// How one run of a [`SeedSearch`] ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum SeedResult {
     /// The test passed.
     Passed {

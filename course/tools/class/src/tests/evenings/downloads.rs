@@ -3,7 +3,7 @@
 use super::world::{DAY, DEADLINE_UNIX_SECONDS, HOUR, Person, Team, Upload, UploadKind};
 use crate::model::lms::{self, CourseSystem};
 use crate::tests::{TestClass, create_git_history, pack, pack_raft_source};
-use grade::lab::Part;
+use grade::lab::LabPart;
 use jiff::Timestamp;
 use rand::RngExt;
 use rand::rngs::SmallRng;
@@ -204,7 +204,7 @@ impl Downloader {
     }
 
     pub fn fetch_roster(&self, class: &TestClass, teams: &mut [Team], now: i64) {
-        let problems = Vec::from_iter(Part::Lab2B.tests().iter().map(|test| test.problem));
+        let problems = Vec::from_iter(LabPart::Lab2B.tests().iter().map(|test| test.problem));
         let autolab_header = format!(
             "Submission Time,Email,Total,{},First name,Last name\n",
             problems.join(",")
@@ -240,7 +240,7 @@ impl Downloader {
         match self.system.name {
             "Autolab" => {
                 let time = time("%Y-%m-%d %H:%M:%S +0000").unwrap_or_default();
-                let scores = ",".repeat(Part::Lab2B.tests().len());
+                let scores = ",".repeat(LabPart::Lab2B.tests().len());
                 format!("{time},{email},0.0{scores},{first},{last}\n")
             }
             "Moodle" => {

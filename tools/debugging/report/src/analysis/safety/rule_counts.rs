@@ -7,7 +7,6 @@ use crate::analysis::raft_rpc::RpcKind;
 
 /// How many messages of one run were checked against each rule.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct RuleCounts {
     /// The number of granted votes, which were checked for double votes. If the purpose of every
     /// RPC is known, they were also checked for leaders without a majority.
