@@ -127,10 +127,10 @@ fn infer_prev_log_index_slots(
     slots.retain(|slot| {
         let mut commands = BTreeMap::new();
         let mut has_one_command_per_index = |request: &Request| {
-            let Some(value) = appends.value(request, *slot) else {
+            let Some((value, term)) = appends.value(request, *slot).zip(appends.term(request))
+            else {
                 return true;
             };
-            let term = appends.term(request);
             // Until the offset is known, a number cannot be compared with `None`.
             let first = match value {
                 IntegerValue::Nothing => i64::MIN,
@@ -303,23 +303,22 @@ fn offsets_implied_by_commands(
     slot: usize,
     observations: &Observations<'_>,
 ) -> Vec<i64> {
+    let key = |entry: &SentEntry| Some((entry.term?, command_hash(entry)?));
     let mut places = BTreeMap::new();
+    for request in &appends.requests {
+        if appends.value(request, slot) == Some(IntegerValue::Nothing) {
+            let keys = request.entries.iter().map(key);
+            places.extend(keys.zip(1..).filter(|(key, _)| key.is_some()));
+        }
+    }
     let mut offsets = Vec::new();
     for request in &appends.requests {
-        let key = |entry: &SentEntry| Some((entry.term?, command_hash(entry)?));
-        match appends.value(request, slot) {
-            Some(IntegerValue::Nothing) => {
-                let keys = request.entries.iter().map(key);
-                places.extend(keys.zip(1..).filter(|(key, _)| key.is_some()));
+        if let Some(IntegerValue::Number(number)) = appends.value(request, slot) {
+            for (position, entry) in (number + 1..).zip(request.entries.iter()) {
+                let place = || places.get(&key(entry)).copied();
+                let index = observations.index_returned_by_start(entry).or_else(place);
+                offsets.extend(index.map(|index| index as i64 - position));
             }
-            Some(IntegerValue::Number(number)) => {
-                for (position, entry) in (number + 1..).zip(request.entries.iter()) {
-                    let place = || places.get(&key(entry)).copied();
-                    let index = observations.index_returned_by_start(entry).or_else(place);
-                    offsets.extend(index.map(|index| index as i64 - position));
-                }
-            }
-            None => {}
         }
     }
     offsets
@@ -473,11 +472,8 @@ fn infer_leader_commit_slots(
     };
     sources.retain(|source| distances(source).all(|(_, distance)| distance >= 0));
     // If there was only one leader, its ID could pass for a commit index, so rule that out.
-    sources.retain(|source| {
-        let is_sender =
-            |request: &Request| appends.number(request, source.slot) == Some(request.from as i64);
-        !appends.requests.iter().all(is_sender)
-    });
+    let leader_id = appends.only_slot_with_sender_id();
+    sources.retain(|source| Some(source.slot) != leader_id);
     let reaches_end = |source: &CandidateField| {
         distances(source).any(|(sent, distance)| sent > 0 && distance == 0)
     };

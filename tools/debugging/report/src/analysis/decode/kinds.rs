@@ -5,18 +5,10 @@ use super::column::FieldCandidates;
 use super::message::Cell;
 use super::names::{normalize_name, suggests_sender, suggests_sender_term};
 use super::observations::Observations;
+use super::readings::{Evidence, plausible_readings};
 use super::request_type::{Request, RequestType, VOTE_ARGUMENT_COUNT};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::collections::BTreeSet;
-
-/// A field is accepted as the sender's term if `get_state()` contradicts it in at most one in this
-/// many requests. Some contradictions are normal, because the test calls `get_state()` only
-/// periodically, and a stalled thread may send a request from an old term.
-const MIN_REQUESTS_PER_CONTRADICTION: usize = 2;
-
-/// If two fields could be the sender's term, one wins if `get_state()` confirmed it at least this
-/// many more times than the other.
-const MIN_CONFIRMATION_LEAD: usize = 3;
 
 /// A request with an unfamiliar name is taken to be RequestVote if it was sent in this many terms
 /// that had no known leader, and no other type of request could be RequestVote.
@@ -152,31 +144,7 @@ fn find_term_field(
     ))
 }
 
-/// How often the results of `get_state()` agreed and disagreed with one field, which may be the
-/// sender's term.
-struct TermFieldScore {
-    slot: usize,
-    confirmations: usize,
-    contradictions: usize,
-}
-
-impl TermFieldScore {
-    fn is_plausible(&self, request_count: usize) -> bool {
-        self.confirmations > 0
-            && self.contradictions * MIN_REQUESTS_PER_CONTRADICTION <= request_count
-    }
-
-    /// Whether this field is clearly more likely to be the term than `other`. It must have fewer
-    /// contradictions or many more confirmations, and be no worse by either count.
-    fn beats(&self, other: &TermFieldScore) -> bool {
-        self.confirmations >= other.confirmations
-            && self.contradictions <= other.contradictions
-            && (self.contradictions < other.contradictions
-                || self.confirmations >= other.confirmations + MIN_CONFIRMATION_LEAD)
-    }
-}
-
-/// Returns the fields whose values best match the terms that `get_state()` returned on the senders.
+/// Returns the fields that may be the sender's term, given the terms that `get_state()` returned.
 fn slots_matching_observed_terms(
     request_type: &RequestType,
     kind: RpcKind,
@@ -192,15 +160,15 @@ fn slots_matching_observed_terms(
         let mut states = observations.states_of(request.from).iter();
         states.any(|state| state.term == term)
     };
-    let is_contradicted = |request: &Request, term: u64| {
+    let is_refuted = |request: &Request, term: u64| {
         let sent = rpcs[request.first_rpc].sent;
         let leader = observations.leader_of(term).filter(|_| is_from_leader);
+        // A stalled thread may send a request from an old term. That counts only without the start
+        // of the test, whose zeros rule out `lastLogTerm`. Such a recording cannot fail a run.
+        let is_late = || observations.term_before(request.from, sent) > Some(term);
         leader.is_some_and(|leader| leader != request.from)
-            || observations.term_before(request.from, sent) > Some(term)
-            || observations
-                .term_after(request.from, sent)
-                .is_some_and(|after| is_from_leader && after + MAX_UNOBSERVED_TERMS < term)
             || term > newest_term + MAX_UNOBSERVED_TERMS
+            || (!observations.has_all_rpcs && is_late())
     };
     let requests = &request_type.requests;
     let term_in = |request: &Request, slot: usize| {
@@ -210,45 +178,31 @@ fn slots_matching_observed_terms(
             .filter(|term| *term > 0)?;
         Some(term as u64)
     };
-    let score = |slot: usize| {
-        let mut score = TermFieldScore {
-            slot,
-            confirmations: 0,
-            contradictions: 0,
-        };
+    let weigh = |slot: usize| {
+        let mut evidence = Evidence::default();
         for request in requests {
             if request_type.value(request, slot).is_some() {
                 let term = term_in(request, slot)?;
-                score.confirmations += usize::from(is_observed(request, term));
-                score.contradictions += usize::from(is_contradicted(request, term));
+                if is_refuted(request, term) {
+                    evidence.refutations += 1;
+                } else if is_observed(request, term) {
+                    evidence.confirmations += 1;
+                }
             }
         }
-        Some(score)
+        Some((slot, evidence))
     };
     // Server 1 may lead term 1 and server 2 term 2, so only its name rules out the sender's slot.
     let mut candidates = request_type.unidentified_slots();
     let sender = request_type.columns.sender.only_slot();
     candidates
         .extend(sender.filter(|slot| !suggests_sender(&request_type.schema.slot(*slot).name)));
-    let scores: Vec<TermFieldScore> = candidates.into_iter().filter_map(score).collect();
-    if !scores
-        .iter()
-        .any(|score| score.is_plausible(requests.len()))
-    {
-        return Vec::new();
+    // A leader may omit its number, but one field of a RequestVote must be the candidate's.
+    if kind == RpcKind::Vote {
+        let candidate_id = request_type.only_slot_with_sender_id();
+        candidates.retain(|slot| Some(*slot) != candidate_id);
     }
-    let unbeaten = scores
-        .iter()
-        .filter(|score| !scores.iter().any(|other| other.beats(score)));
-    let mut slots: Vec<usize> = unbeaten.map(|score| score.slot).collect();
-    let is_always_sender = |slot: usize| {
-        let is_sender = |request: &Request| term_in(request, slot) == Some(request.from as u64);
-        requests.iter().all(is_sender)
-    };
-    // A candidate's number is in every RequestVote, but a leader may omit its own.
-    if kind == RpcKind::Vote && !slots.iter().all(|slot| is_always_sender(*slot)) {
-        slots.retain(|slot| !is_always_sender(*slot));
-    }
+    let mut slots = plausible_readings(candidates.into_iter().filter_map(weigh));
     request_type
         .schema
         .prefer_named(&mut slots, suggests_sender_term);

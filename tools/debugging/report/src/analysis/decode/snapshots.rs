@@ -4,22 +4,14 @@
 use super::appends::Numbering;
 use super::column::{FieldCandidates, POSSIBLE_INDEX_OFFSETS};
 use super::names::is_index_name;
-use super::observations::Observations;
+use super::readings::{Evidence, plausible_readings};
 use super::request_type::{Request, RequestType};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::collections::BTreeSet;
 
 /// Identifies the fields that hold `lastIncludedIndex` and `lastIncludedTerm`, and stores the
 /// result in `snapshots`. The AppendEntries RPCs must already be decoded.
-pub(super) fn identify_fields(
-    snapshots: &mut RequestType,
-    observations: &Observations<'_>,
-    numbering: Numbering,
-    rpcs: &[RaftRpc],
-) {
-    if snapshots.columns.term.0.len() > 1 {
-        narrow_term_candidates(snapshots, observations);
-    }
+pub(super) fn identify_fields(snapshots: &mut RequestType, numbering: Numbering, rpcs: &[RaftRpc]) {
     let named_index = snapshots
         .schema
         .find_named(|name| is_index_name(RpcKind::Snapshot, name));
@@ -40,36 +32,22 @@ pub(super) fn identify_fields(
         return;
     }
     let index_slots = named_index.map_or(index_slots, |slot| vec![slot]);
+    snapshots.columns.index_term = FieldCandidates::without_offset(term_slots);
+    // Neither of these two fields is the sender's term.
+    let taken = [
+        FieldCandidates::without_offset(index_slots.clone()).only_slot(),
+        snapshots.columns.index_term.only_slot(),
+    ];
+    let terms = &mut snapshots.columns.term.0;
+    terms.retain(|term| !taken.contains(&Some(term.slot)));
     let offset = index_slots
         .first()
         .and_then(|slot| measure_index_offset(snapshots, *slot, numbering, rpcs));
     snapshots.columns.index = FieldCandidates::new(index_slots, offset);
-    snapshots.columns.index_term = FieldCandidates::without_offset(term_slots);
-}
-
-/// Narrows down the fields that could be the sender's term. A field stays only if each of its
-/// values is a term in which the sender is known to have been the leader.
-fn narrow_term_candidates(snapshots: &mut RequestType, observations: &Observations<'_>) {
-    let is_led = |request: &Request, slot: usize| {
-        let term = snapshots.number(request, slot);
-        term.is_none_or(|term| observations.leader_of(term as u64) == Some(request.from))
-    };
-    let mut slots = snapshots.columns.term.slots();
-    slots.retain(|slot| {
-        snapshots
-            .requests
-            .iter()
-            .all(|request| is_led(request, *slot))
-    });
-    // The term of the snapshot's last entry must not be the only one left.
-    if slots.len() > 1 {
-        snapshots.columns.term = FieldCandidates::without_offset(slots);
-    }
 }
 
 /// Returns the fields that could be `lastIncludedIndex`, and those that could be
-/// `lastIncludedTerm`. It picks the pairs of fields that most often match an entry that some
-/// AppendEntries carried.
+/// `lastIncludedTerm`. The two must name an entry that some AppendEntries carried.
 fn infer_last_included_slots(
     snapshots: &RequestType,
     named_index: Option<usize>,
@@ -79,9 +57,15 @@ fn infer_last_included_slots(
     let appends = rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Append);
     let sent: BTreeSet<(u64, u64)> = appends.flat_map(RaftRpc::known_entries).collect();
     let unidentified_slots = snapshots.unidentified_slots();
-    let mut best = (Vec::new(), Vec::new());
-    // More than half of the requests must name such an entry. Long requests hide the others.
-    let mut best_count = snapshots.requests.len() / 2 + 1;
+    // A long request is recorded without its last entries, which could have any term.
+    let with_entries = |rpc: &&RaftRpc| rpc.kind == RpcKind::Append && rpc.entry_count > Some(0);
+    let mut unrecorded = BTreeSet::new();
+    for rpc in rpcs.iter().filter(with_entries) {
+        if let Some((first, last)) = rpc.index.zip(rpc.last_index()) {
+            unrecorded.extend(first + 1 + rpc.entries.len() as u64..=last);
+        }
+    }
+    let mut readings = Vec::new();
     for &index_slot in unidentified_slots
         .iter()
         .filter(|slot| named_index.is_none_or(|named| named == **slot))
@@ -101,22 +85,17 @@ fn infer_last_included_slots(
                 let index = snapshots.number(request, index_slot)? + numbering.index?;
                 Some((index as u64, snapshots.number(request, term_slot)? as u64))
             };
-            let entries = snapshots.requests.iter().filter_map(entry);
-            let count = entries.filter(|entry| sent.contains(entry)).count();
-            if count > best_count {
-                best = (Vec::new(), Vec::new());
-                best_count = count;
-            }
-            if count == best_count {
-                best.0.push(index_slot);
-                best.1.push(term_slot);
-            }
+            let fits = |request| {
+                let is_sent = |entry| sent.contains(&entry) || unrecorded.contains(&entry.0);
+                entry(request).is_some_and(is_sent)
+            };
+            let evidence = Evidence::count(snapshots.requests.iter().map(fits));
+            readings.push(((index_slot, term_slot), evidence));
         }
     }
-    best.0.dedup();
-    best.1.sort_unstable();
-    best.1.dedup();
-    best
+    let (index_slots, term_slots): (BTreeSet<usize>, BTreeSet<usize>) =
+        plausible_readings(readings).into_iter().unzip();
+    (Vec::from_iter(index_slots), Vec::from_iter(term_slots))
 }
 
 /// Returns the number to add to `lastIncludedIndex` so that it counts from 1.

@@ -7,17 +7,13 @@
 
 use super::message::{Cell, Message, Schema};
 use super::observations::Observations;
+use super::readings::{Evidence, only_plausible_reading};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A form of reply is classified as accepting AppendEntries only if it has more than this many
-/// times as much evidence as any other form. The evidence is noisy, because a busy follower may
-/// reject any request, and a leader may advance without waiting for a reply.
-const MIN_EVIDENCE_RATIO: usize = 2;
-
-/// The least evidence that the second-best form of reply is assumed to have. This keeps a very
-/// short run from deciding which form accepts.
-const MIN_RUNNER_UP_EVIDENCE: usize = 2;
+/// The least evidence with which a form of reply is classified as accepting AppendEntries. It is
+/// noisy, because a busy follower may reject any request, and a leader may advance without a reply.
+const MIN_ACCEPTANCE_SCORE: usize = 5;
 
 /// A form of reply is classified as denying a vote if it was sent this many times in elections that
 /// had no winner, and no winner ever needed it for a majority.
@@ -192,13 +188,8 @@ pub(super) fn infer_verdicts(
         collect_append_evidence(&current, observations, rpcs, &mut evidence);
     }
 
-    let best = evidence
-        .iter()
-        .max_by_key(|(_, counts)| counts.acceptance_score());
-    let accepting = best
-        .map(|(form, _)| *form)
-        .filter(|form| carries_verdict(form, &evidence, has_unknown_rpcs))
-        .filter(|form| appears_to_accept(kind, form, &evidence));
+    let accepting = find_accepting_form(kind, &evidence)
+        .filter(|form| carries_verdict(form, &evidence, has_unknown_rpcs));
     let mut verdicts = Vec::new();
     for (&form, counts) in &evidence {
         let never_elects = counts.failed_election_count >= MIN_REPLIES_IN_FAILED_ELECTIONS
@@ -251,33 +242,29 @@ fn carries_verdict(form: &Form, evidence: &EvidenceByForm<'_>, has_unknown_rpcs:
     }
 }
 
-/// Whether the evidence shows that replies of this `form` accept the request.
+/// Returns the form of reply that accepts the request, if the evidence leaves only one.
 ///
 /// Suppose that `Stored` answered 20 requests that had to be accepted, and `Refused` answered 3
-/// that had to be rejected. `Stored` then accepts, because it is distinct from a rejection, nothing
-/// contradicts that, and no other form has nearly as much evidence.
-fn appears_to_accept(kind: RpcKind, form: &Form, evidence: &EvidenceByForm<'_>) -> bool {
+/// that had to be rejected. `Stored` then accepts, because no other form may, it is distinct from a
+/// rejection, and its name does not say otherwise.
+fn find_accepting_form<'a>(kind: RpcKind, evidence: &EvidenceByForm<'a>) -> Option<&'a Form> {
+    let required = evidence
+        .iter()
+        .filter(|(_, counts)| counts.must_accept_count > 0);
+    let form = only_plausible_reading(required.map(|(&form, counts)| {
+        let accepts = Evidence {
+            confirmations: counts.acceptance_score(),
+            refutations: counts.rejection_score(),
+        };
+        (form, accepts)
+    }))?;
     let counts = evidence[form];
     let other_forms = evidence.iter().filter(|(other, _)| **other != form);
     let others: Vec<FormEvidence> = other_forms.map(|(_, counts)| *counts).collect();
-    counts.must_accept_count > 0
-        && !is_acceptance_contradicted(counts, &others)
+    let accepts = counts.named_flag != Some(false)
         && is_distinct_from_rejection(kind, form, counts, &others)
-        && (kind == RpcKind::Vote || has_clear_lead(counts, &others))
-}
-
-/// A buggy follower may reject what it had to accept, so the reply's name and the leader's behavior
-/// must agree.
-fn is_acceptance_contradicted(counts: FormEvidence, others: &[FormEvidence]) -> bool {
-    let advances_more =
-        |other: &FormEvidence| other.leader_advanced_count > counts.leader_advanced_count;
-    counts.named_flag == Some(false) || others.iter().any(advances_more)
-}
-
-fn has_clear_lead(counts: FormEvidence, others: &[FormEvidence]) -> bool {
-    let runner_up = others.iter().map(FormEvidence::acceptance_score).max();
-    let runner_up = runner_up.unwrap_or(0).max(MIN_RUNNER_UP_EVIDENCE);
-    counts.acceptance_score() > MIN_EVIDENCE_RATIO * runner_up
+        && (kind == RpcKind::Vote || counts.acceptance_score() >= MIN_ACCEPTANCE_SCORE);
+    accepts.then_some(form)
 }
 
 /// Whether a rejection would have another form than this one.
@@ -492,7 +479,7 @@ mod tests {
             ("never required", false, [0, 20, 0], [0, 0, 3], false),
             ("a short run", false, [2, 2, 0], [0, 0, 3], false),
             ("a close second", false, [20, 20, 0], [15, 15, 0], false),
-            ("the leader disagrees", false, [20, 0, 0], [0, 1, 3], false),
+            ("a distant second", false, [20, 20, 0], [1, 1, 0], false),
             ("a buggy follower", false, [20, 20, 1], [0, 0, 3], true),
             ("it also rejects", false, [20, 20, 1], [0, 0, 0], false),
             ("an integer may reject", true, [20, 20, 0], [0, 0, 0], false),
@@ -508,7 +495,7 @@ mod tests {
                 ..Form::default()
             };
             let evidence = BTreeMap::from([(&form, count(own)), (&other_form, count(other))]);
-            let accepts = appears_to_accept(RpcKind::Append, &form, &evidence);
+            let accepts = find_accepting_form(RpcKind::Append, &evidence) == Some(&form);
             assert_eq!(accepts, expected, "{case}");
         }
     }

@@ -1,0 +1,82 @@
+//! Decides which readings of a run stay open, such as which fields may be the sender's term.
+//!
+//! A wrong reading can fit a run more often than the true one does, so the best fit never wins. All
+//! plausible readings are kept, and a value is known only where they agree.
+
+/// How many messages confirm and refute one reading.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Evidence {
+    pub(super) confirmations: usize,
+    /// The messages that no correct solution could have sent, if the reading is true.
+    pub(super) refutations: usize,
+}
+
+impl Evidence {
+    /// Counts the messages that confirm a reading, and takes all others to refute it.
+    pub(super) fn count(fits: impl IntoIterator<Item = bool>) -> Evidence {
+        let mut evidence = Evidence::default();
+        for fits in fits {
+            evidence.confirmations += usize::from(fits);
+            evidence.refutations += usize::from(!fits);
+        }
+        evidence
+    }
+}
+
+/// Returns the readings that may be true.
+///
+/// A reading that is confirmed and never refuted always stays, so a correct solution keeps its true
+/// one. A bug may refute the true reading. So a refuted reading stays too, if it is confirmed more
+/// often than it is refuted, and as often as any unrefuted reading is.
+pub(super) fn plausible_readings<T>(readings: impl IntoIterator<Item = (T, Evidence)>) -> Vec<T> {
+    let readings = Vec::from_iter(readings);
+    let unrefuted = readings.iter().filter(|(_, one)| one.refutations == 0);
+    let best_unrefuted = unrefuted.map(|(_, one)| one.confirmations).max();
+    let is_plausible = |one: &Evidence| {
+        one.confirmations > one.refutations
+            && (one.refutations == 0 || Some(one.confirmations) >= best_unrefuted)
+    };
+    let plausible = readings.into_iter().filter(|(_, one)| is_plausible(one));
+    plausible.map(|(reading, _)| reading).collect()
+}
+
+/// Returns the reading that must be true, if exactly one is [plausible](plausible_readings).
+pub(super) fn only_plausible_reading<T>(
+    readings: impl IntoIterator<Item = (T, Evidence)>,
+) -> Option<T> {
+    let [reading] = <[T; 1]>::try_from(plausible_readings(readings)).ok()?;
+    Some(reading)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_count_rules_out_an_unrefuted_reading() {
+        // Each pair has the confirmations and the refutations of a reading.
+        for (case, first, second, expected) in [
+            ("a far better fit", (1, 0), (99, 0), "ab"),
+            ("a rival without support", (9, 0), (0, 0), "a"),
+            ("a refuted rival", (9, 0), (8, 1), "a"),
+            ("perhaps a bug", (9, 0), (9, 1), "ab"),
+            ("certainly a bug", (9, 1), (3, 7), "a"),
+        ] {
+            let readings = [('a', first), ('b', second)];
+            let readings = readings.map(|(name, (confirmations, refutations))| {
+                (
+                    name,
+                    Evidence {
+                        confirmations,
+                        refutations,
+                    },
+                )
+            });
+            assert_eq!(
+                String::from_iter(plausible_readings(readings)),
+                expected,
+                "{case}"
+            );
+        }
+    }
+}
