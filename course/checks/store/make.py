@@ -10,6 +10,7 @@ TIMEOUT_SECONDS = 60
 # make would take these from the environment, for example under `make full-check`.
 MAKE_VARIABLES = {"MAKEFLAGS", "MAKELEVEL"}
 STORE_VARIABLES = {"BACKUP", "DATA", "LAB", "ME", "PEERS", "PORT", "SERVERS", "SNAPSHOT_BYTES"}
+STORE_VARIABLES |= {"REMOTE_CLIENTS", "SAME_FORMAT"}
 
 ENVIRONMENT = {
     name: value

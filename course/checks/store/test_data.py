@@ -1,5 +1,6 @@
 """Tests damaged, foreign and old data folders. Run it with `course/check store/data`."""
 import gzip
+import os
 import shutil
 import tarfile
 import unittest
@@ -21,6 +22,7 @@ STORED_VALUES = {
     "1b70bc3c": GREETING,
     "2466f7ce": GREETING | NUMBERED,
     "c48ba3b0": GREETING | NUMBERED,
+    "47e95473": GREETING | NUMBERED,
 }
 
 
@@ -149,12 +151,30 @@ class DataTests(MachineTest):
                 self.assert_all_servers_have(values, cluster.port)
                 cluster.stop()
 
-    def test_the_backup_of_a_release_is_restored_whole(self) -> None:
-        backup = Path(self.new_folder(), "store.backup")
-        backup.write_bytes(gzip.decompress((STORED / "store-backup-c48ba3b0.gz").read_bytes()))
-        result = make.run("make", "restore", f"BACKUP={backup}", f"DATA={self.folder}")
-        self.assertEqual(result.returncode, 0, result.stdout)
-        self.assert_all_servers_have(STORED_VALUES["c48ba3b0"], self.start("LAB=3B").port)
+    def test_the_backup_of_each_release_is_restored_whole(self) -> None:
+        for release in ["c48ba3b0", "47e95473"]:
+            self.folder = self.new_folder()
+            backup = Path(self.new_folder(), "store.backup")
+            stored = STORED / f"store-backup-{release}.gz"
+            backup.write_bytes(gzip.decompress(stored.read_bytes()))
+            result = make.run("make", "restore", f"BACKUP={backup}", f"DATA={self.folder}")
+            self.assertEqual(result.returncode, 0, result.stdout)
+            self.assert_all_servers_have(STORED_VALUES[release], self.start("LAB=3B").port)
+
+    def test_only_the_owner_can_read_a_new_or_an_old_folder_and_its_backup(self) -> None:
+        self.addCleanup(os.umask, os.umask(0))
+        old = self.unpack("47e95473")
+        Path(old, "secret").chmod(0o644)
+        shutil.copy(f"{old}/server-0", f"{old}/server-0.torn-1")
+        for path in [f"{self.folder}/new", old]:
+            self.folder = path
+            cluster = self.start()
+            settings = [f"DATA={self.folder}", f"PORT={cluster.port}"]
+            make.run("make", "backup", f"BACKUP={self.folder}.backup", *settings)
+            cluster.stop()
+            folder = Path(self.folder)
+            paths = [folder, *folder.iterdir(), Path(f"{folder}.backup")]
+            self.assertEqual([file for file in paths if file.stat().st_mode & 0o077], [])
 
     def test_the_machines_of_an_earlier_release_keep_their_cluster(self) -> None:
         for release, values in STORED_VALUES.items():

@@ -4,6 +4,7 @@ The tests run in namespaces of their own, with a private network and a mock name
 unanswered lookup takes longer there than any test waits, so a server that waits for one fails.
 """
 import os
+import socket
 import subprocess
 import sys
 import tempfile
@@ -12,7 +13,7 @@ import unittest
 from pathlib import Path
 
 import make
-from cluster import Cluster, wait_until
+from cluster import Cluster, encode, wait_until
 from machines import MachineTest
 from name_server import ADDRESS, NameServer
 
@@ -108,6 +109,36 @@ class NameTests(MachineTest):
         self.launch_machine(gone, self.folders[gone]).wait_until_ready()
         machines[others[0]].kill()
         self.assert_serve([gone, others[1]])
+
+    def test_a_client_on_another_machine_needs_the_owner_to_opt_in(self) -> None:
+        def call(source: str, target: str, *words: str) -> str:
+            address = (target, self.port)
+            with socket.create_connection(address, make.TIMEOUT_SECONDS, (source, 0)) as client:
+                client.sendall(encode(*words))
+                return client.recv(4096).decode()
+
+        own = "192.0.2.20"
+        other = "192.0.2.21"
+        for address in [own, other]:
+            set_address("add", address)
+        # Connections to the first address now come from the second one, even those of servers.
+        route = ["ip", "route", "replace", "local", own, "dev", "lo", "table", "local"]
+        subprocess.run([*route, "src", other], check=True)
+        # Server 0 listens on IPv6 and IPv4 with one socket.
+        self.names.addresses["host0"] = [own, "2001:db8::1"]
+        machines = self.start_machines(self.folders)
+        self.assertRegex(call(other, own, "SET", "x", "1"), "^-DENIED .* REMOTE_CLIENTS=1 added")
+        self.assertRegex(call(other, own, "GET", "x"), "^-DENIED")
+        self.assertIsNone(self.connect(self.port).call_until_available("GET", "x"))
+        self.assertEqual(call(own, own, "PING"), "+PONG\r\n")
+        self.assert_backs_up()
+        machines[0].stop()
+        for value, reply in [("0", "^-DENIED"), ("1", "^.PONG")]:
+            settings = [*self.machine_settings(0), f"REMOTE_CLIENTS={value}"]
+            machine = self.launch(*settings, folder=self.folders[0])
+            machine.wait_until_ready()
+            self.assertRegex(call(other, own, "PING"), reply)
+            machine.stop()
 
     def test_a_known_address_works_without_the_name_server(self) -> None:
         machines = self.start_machines(self.folders)

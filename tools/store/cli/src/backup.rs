@@ -34,8 +34,6 @@ pub fn restore(config: &ClusterConfig, file: &Path) -> Result<()> {
     let backup = Backup::read(file, config.addresses.len())?;
     let _lock = data_dir::lock(&config.folder)?;
     backup.restore(&config.folder, config.local_servers.clone())?;
-    // This also marks the folder as one that a storm must not delete.
-    data_dir::warn_if_code_changed(&config.folder, &config.server_binary)?;
     let name = file.display();
     println!(
         "Restored {name} to {} as a new cluster.",

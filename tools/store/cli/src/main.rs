@@ -37,6 +37,10 @@ const DEFAULT_SNAPSHOT_BYTES: usize = 64 << 10;
 /// small, so that snapshots are frequent.
 const STORM_SNAPSHOT_BYTES: usize = 5000;
 
+const DEFAULT_LAB: &str = "3A";
+
+const DEFAULT_SERVERS: u16 = 3;
+
 /// The port of the first server under `make serve`.
 const DEFAULT_PORT: u16 = 7100;
 
@@ -48,13 +52,13 @@ const STORM_PORT_RANGE: Range<u16> = 10_000..30_000;
 #[derive(Parser)]
 struct Options {
     /// 3A, or 3B to take snapshots
-    #[arg(long, default_value = "3A")]
+    #[arg(long, default_value = DEFAULT_LAB)]
     lab: String,
     /// The size of Raft's state at which a server takes a snapshot (needs --lab 3B)
     #[arg(long, value_parser = value_parser!(u32).range(1000..))]
     snapshot_bytes: Option<u32>,
     /// The number of servers
-    #[arg(long, default_value_t = 3, value_parser = value_parser!(u16).range(1..10))]
+    #[arg(long, default_value_t = DEFAULT_SERVERS, value_parser = value_parser!(u16).range(1..10))]
     servers: u16,
     /// The folder for the servers' data
     #[arg(long, default_value = "store-data")]
@@ -68,6 +72,12 @@ struct Options {
     /// This machine's position in --peers, starting at 0
     #[arg(long, requires = "peers")]
     me: Option<usize>,
+    /// Let anyone who can reach this machine read and write (needs --peers)
+    #[arg(long)]
+    remote_clients: bool,
+    /// Open data that other code wrote. The store prints the value when it needs one.
+    #[arg(long)]
+    same_format: Option<String>,
     /// Inject random faults for this many seconds, and check the clients' history
     #[arg(long, value_parser = value_parser!(u64).range(1..3600))]
     storm: Option<u64>,
@@ -107,7 +117,26 @@ impl Options {
         Ok(ports.map(|port| format!("127.0.0.1:{port}")).collect())
     }
 
+    /// Returns the variables with which `make serve` repeats these options, other than `DATA`.
+    fn make_variables(&self) -> Vec<String> {
+        let variables = [
+            (self.lab != DEFAULT_LAB).then(|| format!("LAB={}", self.lab)),
+            self.snapshot_bytes
+                .map(|bytes| format!("SNAPSHOT_BYTES={bytes}")),
+            (self.servers != DEFAULT_SERVERS).then(|| format!("SERVERS={}", self.servers)),
+            self.port.map(|port| format!("PORT={port}")),
+            self.me.map(|_| format!("PEERS={}", self.peers.join(","))),
+            self.me.map(|me| format!("ME={me}")),
+            self.remote_clients.then(|| "REMOTE_CLIENTS=1".to_string()),
+        ];
+        variables.into_iter().flatten().collect()
+    }
+
     fn cluster_config(&self) -> Result<ClusterConfig> {
+        ensure!(
+            !self.remote_clients || !self.peers.is_empty(),
+            "REMOTE_CLIENTS needs PEERS and ME. Without them, the servers listen only on 127.0.0.1."
+        );
         let addresses = self.addresses()?;
         let local_servers = match self.me {
             Some(me) if self.storm.is_none() => {
@@ -127,6 +156,7 @@ impl Options {
             folder: self.data.clone(),
             snapshot_threshold: self.snapshot_threshold()?,
             logs_to_files: self.storm.is_some(),
+            allows_remote_clients: self.remote_clients,
         })
     }
 }
@@ -176,7 +206,11 @@ fn run(options: &Options) -> Result<()> {
             let ends = link::endpoints(&peers.links());
             storm::run(&supervisor, &notices, &ends, Duration::from_secs(seconds))
         }
-        None => serve::run(&supervisor, notices, peers),
+        None => {
+            let same_format = options.same_format.as_deref();
+            serve::check_code(&supervisor, same_format, &options.make_variables())?;
+            serve::run(&supervisor, notices, peers)
+        }
     };
     supervisor.stop_all();
     result

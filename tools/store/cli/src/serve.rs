@@ -2,6 +2,7 @@
 
 mod clerks;
 mod client;
+mod code_change;
 mod console;
 mod demo;
 mod notices;
@@ -12,10 +13,12 @@ use crate::supervisor::{Notice, ProcessState, Supervisor};
 use anyhow::{Context, Result, bail, ensure};
 use clerks::ClerkProcesses;
 use client::PromptClient;
+use code_change::CodeChange;
 use demo::Demo;
 use harness::record::actions::Action;
 use prompt::Command;
 use std::io::{BufRead, IsTerminal, stdin};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread::{self, sleep};
@@ -38,6 +41,23 @@ const RESTART_WATCH_TIME: Duration = Duration::from_secs(1);
 /// How often to check a condition while waiting for it, such as whether a server has started or
 /// exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Fails if other code wrote the data, unless `same_format` confirms that change. `settings` are
+/// the variables of the user's command, other than `DATA`.
+pub fn check_code(
+    supervisor: &Supervisor,
+    same_format: Option<&str>,
+    settings: &[String],
+) -> Result<()> {
+    let Some(change) = CodeChange::find(&supervisor.config)? else {
+        return Ok(());
+    };
+    ensure!(
+        same_format == Some(&change.confirmation()),
+        change.explain(&supervisor.config.folder, settings)
+    );
+    supervisor.confirm_same_format()
+}
 
 /// Runs the cluster until the user quits, or the data folder is gone.
 pub fn run(
@@ -101,7 +121,7 @@ fn start_servers(supervisor: &Arc<Supervisor>) -> Result<()> {
         local_servers.clone(),
         supervisor.server_count(),
     )?;
-    data_dir::warn_if_code_changed(&config.folder, &config.server_binary)?;
+    data_dir::mark_as_user_data(&config.folder)?;
     println!("Addresses: {}", config.addresses.join(", "));
     let folder = config.folder.display();
     if is_new && local_servers.len() == supervisor.server_count() {
@@ -188,7 +208,7 @@ impl PromptSession<'_> {
                         status::format_table(addresses, &self.supervisor.views())
                     );
                 }
-                Ok(Command::Build) => self.build_and_restart()?,
+                Ok(Command::Build { is_same_format }) => self.build_and_restart(is_same_format)?,
                 Ok(Command::StartDemo) => self.start_demo()?,
                 Ok(Command::StopDemo) => match self.demo.take() {
                     Some(demo) => drop(demo.stop()),
@@ -243,14 +263,20 @@ impl PromptSession<'_> {
         Ok(())
     }
 
-    fn build_and_restart(&mut self) -> Result<()> {
-        let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_string());
-        let status = std::process::Command::new(&cargo)
+    fn build_and_restart(&mut self, is_same_format: bool) -> Result<()> {
+        // Plain cargo overlooks a file with an old date, and the fingerprint would then be wrong.
+        let status = lab::quiet_cargo(Path::new("."))
             .args(["build", "--package", "store", "--package", "store-server"])
             .status()
-            .with_context(|| format!("cannot run {cargo}"))?;
+            .context("cannot run cargo")?;
         if !status.success() {
             println!("The build failed, so the servers keep running your previous code.");
+            return Ok(());
+        }
+        if is_same_format {
+            self.supervisor.confirm_same_format()?;
+        } else if CodeChange::find(&self.supervisor.config)?.is_some() {
+            println!("{}", code_change::BUILD_ADVICE);
             return Ok(());
         }
         for server in self.supervisor.config.local_servers.clone() {

@@ -11,6 +11,7 @@ use std::fmt;
 use std::fs::File;
 use std::ops::Range;
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::path::PathBuf;
@@ -20,6 +21,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::{Duration, SystemTime};
 use store_server::control::{self, Control, Event, LargeSaves, LinkState, ServerStatus};
+use store_server::fingerprint::Fingerprint;
 
 /// The exit codes with which a server process ends after a panic. The code is 2 if a thread from
 /// `labrpc::go` panicked, and 101 if the main thread did.
@@ -36,6 +38,7 @@ pub struct ClusterConfig {
     pub snapshot_threshold: Option<usize>,
     /// Whether each server writes a debug log to a file, instead of using the terminal.
     pub logs_to_files: bool,
+    pub allows_remote_clients: bool,
 }
 
 impl ClusterConfig {
@@ -140,6 +143,8 @@ pub struct Supervisor {
     /// epoch.
     log_epoch: Duration,
     notices: Sender<Notice>,
+    /// See [`control::CONFIRMED_CODE_VARIABLE`]. It is empty until the user confirms a change.
+    confirmed_code: Mutex<String>,
     cluster: Mutex<Cluster>,
 }
 
@@ -183,6 +188,7 @@ impl Supervisor {
             folder,
             log_epoch: now.saturating_sub(record::elapsed()),
             notices,
+            confirmed_code: Mutex::default(),
             cluster: Mutex::new(cluster),
         };
         (Arc::new(supervisor), receiver)
@@ -190,6 +196,13 @@ impl Supervisor {
 
     pub fn server_count(&self) -> usize {
         self.config.addresses.len()
+    }
+
+    /// Lets the latest build open data that other code wrote.
+    pub fn confirm_same_format(&self) -> Result<()> {
+        let fingerprint = Fingerprint::from_binary(&self.config.server_binary)?;
+        *self.confirmed_code.lock() = fingerprint.to_string();
+        Ok(())
     }
 
     /// Whether a server has a process, which may be paused.
@@ -311,12 +324,24 @@ impl Supervisor {
             .arg(config.snapshot_threshold.unwrap_or(0).to_string())
             .args(&config.addresses)
             .env(control::FOLDER_ID_VARIABLE, self.folder.id())
+            .env(
+                control::CONFIRMED_CODE_VARIABLE,
+                &*self.confirmed_code.lock(),
+            )
+            .env(
+                control::REMOTE_CLIENTS_VARIABLE,
+                config.allows_remote_clients.to_string(),
+            )
             .stdin(OwnedFd::from(child_socket))
             // Ctrl-C should reach only the supervisor. The servers then see their sockets close.
             .process_group(0);
         if config.logs_to_files {
             let path = config.log_path(server);
-            let log = File::options().create(true).append(true).open(&path);
+            let log = File::options()
+                .create(true)
+                .append(true)
+                .mode(0o600)
+                .open(&path);
             let log = log.with_context(|| format!("cannot open {}", path.display()))?;
             command.stdout(Stdio::null()).stderr(log);
             command.env("RUST_LOG", "debug");

@@ -4,6 +4,7 @@
 //! their logs are equal, and it needs to know nothing about the student's format. The servers get
 //! new data IDs, so no server of the old cluster can join them.
 
+use crate::fingerprint::Fingerprint;
 use crate::peers::Peers;
 use crate::wal::{self, Contents};
 use crate::{data_dir, durable_file, link};
@@ -24,8 +25,9 @@ const BACKUP_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long [`take`] waits before it asks the servers again.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// Raft's state and the snapshot, or `None` from a server that is not a leader with a majority.
-type TakeReply = Option<(Bytes, Bytes)>;
+/// Raft's state, the snapshot and the code that wrote them, or `None` from a server that is not a
+/// leader with a majority.
+type TakeReply = Option<(Bytes, Bytes, Fingerprint)>;
 
 /// The RPC handlers with which a server provides backups.
 pub struct BackupService {
@@ -65,7 +67,8 @@ impl BackupService {
         let has_majority = supporters.nth(self.ends.len() / 2).is_some();
         let copy = self.persister.copy();
         if has_majority && self.raft.get_state() == (term, true) {
-            *reply = Some((copy.read_raft_state().into(), copy.read_snapshot()));
+            let state = copy.read_raft_state().into();
+            *reply = Some((state, copy.read_snapshot(), Fingerprint::current()));
         }
     }
 }
@@ -93,12 +96,12 @@ pub fn take(peers: &Peers, file: &Path) -> Result<()> {
         for (server, address) in peers.addresses.iter().enumerate() {
             match request_backup(peers, server) {
                 // A leader has voted for itself, so its state cannot be empty.
-                Ok(Some((state, _))) if state.is_empty() => bail!(
+                Ok(Some((state, ..))) if state.is_empty() => bail!(
                     "cannot take a backup, because the leader has persisted nothing.\n\
                      A backup holds what your Raft saves in its persister, so finish Lab 2C first."
                 ),
-                Ok(Some((state, snapshot))) => {
-                    let backup = wal::encode_backup(peers.addresses.len(), &state, &snapshot);
+                Ok(Some((state, snapshot, code))) => {
+                    let backup = wal::encode_backup(peers.addresses.len(), code, &state, &snapshot);
                     return durable_file::write_new(file, &backup).map_err(|error| {
                         anyhow!("{error:#}\nNo backup was taken. Choose another place with BACKUP.")
                     });

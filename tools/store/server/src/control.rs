@@ -12,6 +12,13 @@ use std::time::Duration;
 /// of the folder that it has locked. A server opens no other folder.
 pub const FOLDER_ID_VARIABLE: &str = "STORE_FOLDER_ID";
 
+/// The environment variable with the [fingerprint](crate::fingerprint) of the code that may open
+/// data from other code, because the user has confirmed that the format is the same.
+pub const CONFIRMED_CODE_VARIABLE: &str = "STORE_CONFIRMED_CODE";
+
+/// The environment variable that is `true` if a server accepts clients on other machines.
+pub const REMOTE_CLIENTS_VARIABLE: &str = "STORE_REMOTE_CLIENTS";
+
 /// The exit code of a server that cannot use its data. The other servers can run without it.
 pub const UNUSABLE_DATA_EXIT_CODE: i32 = 3;
 

@@ -8,10 +8,11 @@
 //! | `server-N.seen` | How far the other servers' logs were synced, as far as server N knows it |
 //! | `server-N.torn-G` | A copy of generation G of `server-N`, whose last record was dropped |
 //! | `secret` | The 32 bytes with which servers authenticate each other |
-//! | `code` | A checksum of the server binary that created the data |
+//! | `code` | Nothing. It shows that the data belongs to the user, and not to a storm. |
 //! | `lock` | Nothing. It is locked while servers use the folder. |
 
 use crate::durable_file::{self, FolderEntry};
+use crate::fingerprint::Fingerprint;
 use crate::membership::Members;
 use crate::pinned::PinnedPath;
 use crate::wal::{self, Contents, LOST_DATA_ADVICE, Wal};
@@ -20,8 +21,10 @@ use raft::Persister;
 use rustix::fs::{FlockOperation, flock};
 use rustix::io::{FdFlags, fcntl_setfd};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
+use std::io;
 use std::ops::Range;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 /// Returns the path of a server's write-ahead log.
@@ -50,7 +53,8 @@ pub fn lock_path(folder: &Path) -> PathBuf {
     folder.join("lock")
 }
 
-/// Creates the folder, and locks it until this process and all its children have exited.
+/// Creates the folder, makes it private, and locks it until this process and all its children have
+/// exited.
 pub fn lock(folder: &Path) -> Result<File> {
     let name = folder.display();
     durable_file::create_folder(folder).with_context(|| format!("cannot create {name}"))?;
@@ -65,26 +69,50 @@ pub fn lock(folder: &Path) -> Result<File> {
     }
     // Without the close-on-exec flag, child processes inherit the lock.
     fcntl_setfd(&file, FdFlags::empty())?;
+    make_private(folder)?;
     Ok(file)
 }
 
-/// Prints a note if the data was created by a different build than `server_binary`.
-pub fn warn_if_code_changed(folder: &Path, server_binary: &Path) -> Result<()> {
-    let binary = fs::read(server_binary)
-        .with_context(|| format!("cannot read {}", server_binary.display()))?;
-    let checksum = crc32fast::hash(&binary).to_le_bytes();
-    let path = folder.join("code");
-    match fs::read(&path) {
-        Ok(original) if original == checksum => {}
-        Ok(_) => println!(
-            "Note: the data in {} is from a different build, and is opened as it is.\n\
-             An update of the lab keeps it readable. Delete that folder only if you have changed\n\
-             Op or Raft's persisted state.",
-            folder.display()
-        ),
-        Err(_) => durable_file::write(&path, &checksum)?,
+/// Takes the store's files away from other users. An earlier release or a copy can have left them
+/// readable. The folder itself stays as it is if it holds anything else, as with `DATA=.`.
+fn make_private(folder: &Path) -> Result<()> {
+    let mut has_other_files = false;
+    for entry in fs::read_dir(folder)? {
+        let path = entry?.path();
+        let stem = path.file_stem().unwrap_or_default().to_string_lossy();
+        let is_ours = parse_server(&stem).is_some() || ["secret", "code", "lock"].contains(&&*stem);
+        if is_ours && path.is_file() {
+            restrict_to_owner(&path)
+                .with_context(|| format!("cannot make {} private", path.display()))?;
+        } else {
+            has_other_files = true;
+        }
+    }
+    if !has_other_files {
+        // A mounted volume can belong to another user. The files in it are private in any case.
+        let _ = restrict_to_owner(folder);
     }
     Ok(())
+}
+
+fn restrict_to_owner(path: &Path) -> io::Result<()> {
+    let mode = fs::metadata(path)?.permissions().mode();
+    if mode & 0o077 != 0 {
+        fs::set_permissions(path, Permissions::from_mode(mode & !0o077))?;
+    }
+    Ok(())
+}
+
+/// Marks the folder as one whose data a storm must not delete.
+pub fn mark_as_user_data(folder: &Path) -> Result<()> {
+    durable_file::write(&folder.join("code"), &[])
+}
+
+/// Returns the fingerprint of the code that wrote a server's data. Returns `None` if the server has
+/// no data yet, or if the first line of its log is missing or invalid.
+pub fn read_fingerprint(folder: &Path, server: usize) -> Option<Fingerprint> {
+    let fingerprint = wal::read_fingerprint(&wal_path(folder, server))?;
+    (read_stage(folder, server) != Stage::Empty).then_some(fingerprint)
 }
 
 /// Reads the cluster's secret, after creating a random one if there is none.
@@ -120,31 +148,36 @@ enum Stage {
     Member,
 }
 
+/// Returns the number of the server that a file belongs to.
+fn parse_server(file_name: &str) -> Option<usize> {
+    let number = file_name.strip_prefix("server-")?.split('.').next()?;
+    number.parse().ok()
+}
+
 /// Returns the numbers of the servers that have files in the folder.
 fn stored_servers(folder: &Path) -> BTreeSet<usize> {
-    let server_of = |entry: fs::DirEntry| {
-        let name = entry.file_name().into_string().ok()?;
-        let number = name.strip_prefix("server-")?.split('.').next()?;
-        number.parse().ok()
-    };
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    let servers = entries.filter_map(server_of);
+    let servers = entries.filter_map(|entry| parse_server(entry.file_name().to_str()?));
     servers
         .filter(|server| has_files(folder, *server))
         .collect()
 }
 
-fn read_stages(folder: &Path) -> BTreeMap<usize, Stage> {
-    let has_empty_log =
-        |server| wal::read(&wal_path(folder, server)).is_ok_and(|log| log.is_empty());
-    let read_stage = |server| match Members::read(&members_path(folder, server)) {
+fn read_stage(folder: &Path, server: usize) -> Stage {
+    let has_empty_log = || wal::read(&wal_path(folder, server)).is_ok_and(|log| log.is_empty());
+    match Members::read(&members_path(folder, server)) {
         Ok(Some(members)) if members.is_restored() => Stage::Restored,
         Ok(Some(members)) if members.is_complete() => Stage::Member,
-        Ok(_) if has_empty_log(server) => Stage::Empty,
+        Ok(_) if has_empty_log() => Stage::Empty,
         _ => Stage::Member,
-    };
+    }
+}
+
+fn read_stages(folder: &Path) -> BTreeMap<usize, Stage> {
     let servers = stored_servers(folder).into_iter();
-    servers.map(|server| (server, read_stage(server))).collect()
+    servers
+        .map(|server| (server, read_stage(folder, server)))
+        .collect()
 }
 
 /// Whether the folder holds no data, so that [`prepare`] creates a new store in it.
@@ -204,7 +237,8 @@ pub fn prepare(folder: &Path, local_servers: Range<usize>, server_count: usize) 
         let path = wal_path(folder, server);
         if wal::read_cluster_size(&path) != Some(server_count) {
             let owner = wal::owner_name(server, server_count);
-            wal::create(&path, &owner, rand::random(), &Persister::new())?;
+            let code = Fingerprint::current();
+            wal::create(&path, &owner, rand::random(), code, &Persister::new())?;
         }
     }
     Ok(())
@@ -223,7 +257,7 @@ pub(crate) fn restore(folder: &Path, local_servers: Range<usize>, backup: &Conte
     for server in stages.keys() {
         remove_server(folder, *server);
     }
-    let _ = fs::remove_file(folder.join("code"));
+    mark_as_user_data(folder)?;
     let server_count = backup.server_count;
     let data_ids: Vec<u64> = local_servers.clone().map(|_| rand::random()).collect();
     // The lists come first. They mark the folder as an incomplete restore until all logs exist.
@@ -237,6 +271,7 @@ pub(crate) fn restore(folder: &Path, local_servers: Range<usize>, backup: &Conte
             &wal_path(folder, server),
             &owner,
             data_id,
+            backup.fingerprint.clone(),
             &backup.persister,
         )?;
     }
@@ -370,7 +405,6 @@ fn check_log_is_listed(folder: &Path, server: usize) -> Result<()> {
 mod tests {
     use super::*;
     use crate::wal::RecordKind;
-    use std::os::unix::fs::PermissionsExt;
     use tempfile::TempDir;
 
     /// Returns a folder in which these servers of a cluster of three have persisted something.
@@ -449,6 +483,19 @@ mod tests {
         prepare(folder.path(), 0..3, 3).unwrap();
         let (persister, _) = open_wal(folder.path(), 2, 3).unwrap();
         assert_eq!(persister.read_raft_state(), b"vote");
+    }
+
+    #[test]
+    fn a_folder_with_other_files_keeps_its_permissions_and_theirs() {
+        let folder = used_folder(0..3);
+        let paths = ["", "notes.txt", "server-0"].map(|name| folder.path().join(name));
+        fs::write(&paths[1], "").unwrap();
+        for path in &paths {
+            fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
+        }
+        lock(folder.path()).unwrap();
+        let modes = paths.map(|path| fs::metadata(path).unwrap().permissions().mode() & 0o777);
+        assert_eq!(modes, [0o755, 0o755, 0o700]);
     }
 
     #[test]

@@ -85,10 +85,10 @@ impl FolderEntry {
         Ok(contents)
     }
 
-    /// Creates or empties the file, like [`File::create`].
+    /// Creates or empties a file that only its owner can read.
     pub(crate) fn create(&self) -> io::Result<File> {
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC;
-        self.open(flags, Mode::from_raw_mode(0o666))
+        self.open(flags, PRIVATE_MODE)
     }
 
     /// Atomically creates or replaces a file that only its owner can read, and syncs it to the
@@ -104,8 +104,7 @@ impl FolderEntry {
 
     /// Writes and syncs `temporary`, and renames it to this entry. A failure removes `temporary`.
     fn write_through(&self, temporary: &FolderEntry, contents: &[u8]) -> io::Result<File> {
-        let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::TRUNC;
-        let mut file = temporary.open(flags, PRIVATE_MODE)?;
+        let mut file = temporary.create()?;
         let mut write = || {
             file.write_all(contents)?;
             file.sync_all()?;

@@ -11,8 +11,8 @@
 //! Outgoing RPCs travel over a [`link`], and the persister writes to a [`wal`] in the [`data_dir`].
 //! Saves reach the disk in batches ([`group_commit`]), and messages wait for them
 //! ([`durable_link`]). A server talks only to servers of its own cluster ([`membership`]), and
-//! a leader provides a [`backup`]. The supervisor and a server exchange the messages in
-//! [`control`].
+//! a leader provides a [`backup`]. A [`fingerprint`] says which code wrote the data. The supervisor
+//! and a server exchange the messages in [`control`].
 #![forbid(unsafe_code)]
 
 mod auth;
@@ -24,6 +24,7 @@ pub mod control;
 pub mod data_dir;
 mod durable_file;
 pub mod durable_link;
+pub mod fingerprint;
 pub mod group_commit;
 mod host;
 mod info;

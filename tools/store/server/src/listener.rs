@@ -1,4 +1,7 @@
 //! Accepts connections, limits their number, and tells Redis clients from other servers.
+//!
+//! Other servers prove that they know the secret. Redis clients prove nothing, so by default they
+//! must be on this machine.
 
 use crate::auth::PEER_GREETING;
 use crate::clerk_pool::ClerkPool;
@@ -15,12 +18,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
 
-/// How many extra connections are accepted after the limit on Redis clients is reached. Only other
-/// servers may use them, so clients cannot lock out Raft's traffic. A connection stops counting
-/// once it has authenticated as a server.
+/// How many connections are accepted that may not be Redis clients. Only other servers may use
+/// them, so clients cannot lock out Raft's traffic. A connection stops counting once it has
+/// authenticated as a server.
 const RESERVED_PEER_SLOTS: usize = 500;
 
-/// How long a connection that exceeds the limit on Redis clients may take to send a server's
+/// How long a connection that may not be a Redis client can take to send a server's
 /// greeting. After that, it is rejected as a client.
 const GREETING_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -35,6 +38,12 @@ const MAX_LOCAL_COMMAND_BYTES: usize = 16 << 20;
 /// Followers start an election unless an entry reaches them within their timeout, and sending this
 /// much to two of them takes 0.17 s at 100 Mbit/s.
 const MAX_NETWORK_COMMAND_BYTES: usize = 1 << 20;
+
+const TOO_MANY_CLIENTS_ERROR: &[u8] = b"-ERR max number of clients reached\r\n";
+
+const REMOTE_CLIENT_ERROR: &[u8] = b"-DENIED This server accepts only clients on its own machine, \
+    because they need no password. To let anyone who can reach it read and write, quit make serve \
+    on that machine, and run it again with REMOTE_CLIENTS=1 added.\r\n";
 
 /// Opens the listening socket for a server's address.
 pub fn bind(address: &str) -> anyhow::Result<TcpListener> {
@@ -82,6 +91,13 @@ fn is_loopback(address: &str) -> bool {
     }
 }
 
+/// Whether a connection comes from this machine. A connection to one of the machine's own addresses
+/// also has that address as its source.
+fn is_local(socket: &TcpStream) -> io::Result<bool> {
+    let source = socket.peer_addr()?.ip().to_canonical();
+    Ok(source.is_loopback() || source == socket.local_addr()?.ip().to_canonical())
+}
+
 /// Serves each connection on its own thread, for as long as the process runs. `saves` is `None`
 /// if the server's persister does not queue its saves.
 pub fn accept_connections(
@@ -89,6 +105,7 @@ pub fn accept_connections(
     peers: Arc<Peers>,
     clerks: ClerkPool,
     saves: Option<Arc<GroupCommit>>,
+    allows_remote_clients: bool,
 ) -> ! {
     let max_command_bytes = if peers.addresses.iter().all(|address| is_loopback(address)) {
         MAX_LOCAL_COMMAND_BYTES
@@ -98,6 +115,7 @@ pub fn accept_connections(
     let handler = Arc::new(ConnectionHandler {
         peers,
         saves,
+        allows_remote_clients,
         reserved_slots_used: AtomicUsize::new(0),
         shared: SharedSessionState {
             clerks,
@@ -125,6 +143,7 @@ pub fn accept_connections(
 struct ConnectionHandler {
     peers: Arc<Peers>,
     saves: Option<Arc<GroupCommit>>,
+    allows_remote_clients: bool,
     reserved_slots_used: AtomicUsize,
     shared: SharedSessionState,
 }
@@ -133,33 +152,34 @@ impl ConnectionHandler {
     fn serve(&self, socket: TcpStream) -> io::Result<()> {
         socket.set_nodelay(true)?;
         let connected_clients = &self.shared.statistics.connected_clients;
-        let client_slot = ConnectionSlot::take(connected_clients, MAX_CLIENTS);
+        let client_slot = if self.allows_remote_clients || is_local(&socket)? {
+            ConnectionSlot::take(connected_clients, MAX_CLIENTS).ok_or(TOO_MANY_CLIENTS_ERROR)
+        } else {
+            Err(REMOTE_CLIENT_ERROR)
+        };
         let mut reserved_slot = None;
-        if client_slot.is_none() {
+        if let Err(refusal) = client_slot {
             reserved_slot = ConnectionSlot::take(&self.reserved_slots_used, RESERVED_PEER_SLOTS);
             if reserved_slot.is_none() {
-                return reject_client(&socket);
+                return (&socket).write_all(refusal);
             }
             socket.set_read_timeout(Some(GREETING_TIMEOUT))?;
         }
         let mut stream = BufReader::new(socket);
-        match resp::read_request(&mut stream, self.shared.max_command_bytes) {
-            Ok(Request::Words(words)) if words[0] == PEER_GREETING => {
+        let request = resp::read_request(&mut stream, self.shared.max_command_bytes);
+        match (request, &client_slot) {
+            (Ok(Request::Words(words)), _) if words[0] == PEER_GREETING => {
                 let caller = self.peers.authenticate(&words, &mut stream)?;
                 drop(client_slot);
                 drop(reserved_slot);
                 self.peers
                     .serve_requests(stream, caller, self.saves.as_deref())
             }
-            _ if client_slot.is_none() => reject_client(stream.get_ref()),
-            Err(error) if error.kind() != ErrorKind::InvalidData => Err(error),
-            request => Session::new(&self.shared, &mut stream).run(request),
+            (_, Err(refusal)) => stream.get_ref().write_all(refusal),
+            (Err(error), _) if error.kind() != ErrorKind::InvalidData => Err(error),
+            (request, _) => Session::new(&self.shared, &mut stream).run(request),
         }
     }
-}
-
-fn reject_client(mut socket: &TcpStream) -> io::Result<()> {
-    socket.write_all(b"-ERR max number of clients reached\r\n")
 }
 
 /// A permit for one connection, which counts toward a limit until it is dropped.
@@ -198,7 +218,7 @@ pub(crate) mod tests {
         let clerks = ClerkPool::new(Vec::new(), || None);
         std::thread::spawn({
             let server = server.clone();
-            move || accept_connections(&listener, server, clerks, saves)
+            move || accept_connections(&listener, server, clerks, saves, false)
         });
         server.find_itself(0).unwrap();
         server

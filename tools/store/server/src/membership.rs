@@ -14,10 +14,14 @@
 //! A majority is not enough to create a cluster, because it could consist of servers that have lost
 //! their data.
 //!
+//! A new server talks only to servers with the same code, because their logs will be mixed. From
+//! then on, each server checks a change of the code against its own data.
+//!
 //! A member from an earlier release can have gaps in its list. It fills them only with the IDs of
 //! other members.
 
 use crate::durable_file::{self, FolderEntry};
+use crate::fingerprint::Fingerprint;
 use crate::wal::{History, LOST_DATA_ADVICE, Progress, Wal};
 use crate::witness::Witness;
 use anyhow::{Context, Error, Result, anyhow};
@@ -123,6 +127,8 @@ impl Members {
 pub(crate) struct Introduction {
     members: Members,
     is_new: bool,
+    #[serde(default = "Fingerprint::unknown")]
+    fingerprint: Fingerprint,
     /// The latest progress that each server has reported to this one.
     seen: Vec<Option<Progress>>,
 }
@@ -152,6 +158,8 @@ enum RefusalReason {
     OtherCluster,
     /// Both servers are new, but they were not restored from the same backup.
     OtherBackup,
+    /// One of the servers is new, and they run different code.
+    OtherCode,
 }
 
 /// Tracks which cluster this server belongs to. It keeps the list of the members' data IDs in a
@@ -213,6 +221,7 @@ impl Membership {
         Introduction {
             members: state.members.clone(),
             is_new: state.is_new,
+            fingerprint: Fingerprint::current(),
             seen: self.witness.lock().seen().to_vec(),
         }
     }
@@ -242,7 +251,6 @@ impl Membership {
             return MembershipCheck::ExitThisServer(error);
         }
         match (state.is_new, theirs.is_new) {
-            (true, true) => return state.meet_founder(&theirs.members),
             (true, false) if !theirs.members.includes(&state.members) => {
                 return MembershipCheck::ExitThisServer(state.not_a_member_error(other));
             }
@@ -252,6 +260,11 @@ impl Membership {
             (false, false) if !state.members.agrees_with(&theirs.members) => {
                 return state.handle_mismatch(&theirs.members);
             }
+            (true, _) | (_, true) if !Fingerprint::current().can_read(&theirs.fingerprint) => {
+                state.founders.remove(&other);
+                return state.refuse(other, RefusalReason::OtherCode);
+            }
+            (true, true) => return state.meet_founder(&theirs.members),
             _ => {}
         }
         state.refused.remove(&other);
@@ -370,6 +383,10 @@ impl State {
                  backup.\n\
                  Stop all servers, and run make restore with the same file on every machine."
             ),
+            RefusalReason::OtherCode => format!(
+                "server {me} ignores server {other}, because they run different code.\n\
+                 Give every machine the same raft/src and kvraft/src, and run make serve again."
+            ),
         };
         MembershipCheck::RefusePeer((!is_reported).then_some(message))
     }
@@ -480,6 +497,22 @@ mod tests {
         assert!(matches!(check(&ours[0], &theirs[1]), RefusePeer(None)));
         assert!(matches!(check(&ours[0], &theirs[2]), ExitThisServer(_)));
         assert_eq!(ours[0].introduction().members, before);
+    }
+
+    #[test]
+    fn servers_with_different_code_create_no_cluster() {
+        let folder = tempfile::tempdir().unwrap();
+        let servers = [0, 1, 2].map(|server| start(&folder, server));
+        connect(&servers[0], &servers[1]);
+        connect(&servers[0], &servers[2]);
+        let mut edited = servers[2].introduction();
+        edited.fingerprint = Fingerprint("edited".to_string());
+        let RefusePeer(Some(message)) = servers[0].check_and_merge(&edited) else {
+            panic!("the other code was not reported");
+        };
+        assert!(message.contains("different code"), "{message}");
+        servers[0].create_cluster().unwrap();
+        assert!(servers[0].is_new());
     }
 
     #[test]

@@ -56,7 +56,7 @@ pub(crate) fn read_request(stream: &mut impl BufRead, max_bytes: usize) -> io::R
 }
 
 /// Reads an array whose strings total at most `max_bytes`.
-pub fn read_array(stream: &mut impl BufRead, max_bytes: usize) -> io::Result<Vec<Vec<u8>>> {
+pub(crate) fn read_array(stream: &mut impl BufRead, max_bytes: usize) -> io::Result<Vec<Vec<u8>>> {
     let header = read_line(stream)?;
     read_elements(stream, &header, max_bytes)?
         .ok_or_else(|| protocol_error(format!("a message has more than {max_bytes} bytes")))

@@ -15,6 +15,7 @@ mod title;
 
 use crate::control;
 use crate::durable_file::FolderEntry;
+use crate::fingerprint::Fingerprint;
 use crate::rate_limit::RateLimit;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 pub(crate) use history::{History, Progress};
@@ -65,6 +66,12 @@ pub(crate) fn read_data_id(path: &Path) -> Option<u64> {
     Some(read_title(path)?.data_id)
 }
 
+/// Returns the fingerprint of the code that wrote the write-ahead log at `path`, unless its first
+/// line is missing or invalid.
+pub(crate) fn read_fingerprint(path: &Path) -> Option<Fingerprint> {
+    Some(read_title(path)?.fingerprint)
+}
+
 fn read_title(path: &Path) -> Option<TitleLine> {
     let mut line = Vec::new();
     let mut file = BufReader::new(File::open(path).ok()?);
@@ -75,6 +82,7 @@ fn read_title(path: &Path) -> Option<TitleLine> {
 /// What a write-ahead log or a backup holds.
 pub(crate) struct Contents {
     pub(crate) persister: Persister,
+    pub(crate) fingerprint: Fingerprint,
     pub(crate) server_count: usize,
     pub(crate) is_backup: bool,
 }
@@ -106,12 +114,22 @@ pub(crate) fn read(path: &Path) -> Result<Contents> {
         persister,
         server_count: title.server_count().context(not_ours)?,
         is_backup: title.owner.starts_with(BACKUP_OWNER_PREFIX),
+        fingerprint: title.fingerprint,
     })
 }
 
 /// Returns the bytes of a backup file.
-pub(crate) fn encode_backup(server_count: usize, state: &[u8], snapshot: &[u8]) -> Vec<u8> {
-    let mut file = TitleLine::new(&format!("{BACKUP_OWNER_PREFIX}{server_count}")).encode();
+pub(crate) fn encode_backup(
+    server_count: usize,
+    fingerprint: Fingerprint,
+    state: &[u8],
+    snapshot: &[u8],
+) -> Vec<u8> {
+    let title = TitleLine {
+        fingerprint,
+        ..TitleLine::new(&format!("{BACKUP_OWNER_PREFIX}{server_count}"))
+    };
+    let mut file = title.encode();
     file.extend(record::encode(
         RecordKind::StateAndSnapshot,
         state,
@@ -122,9 +140,16 @@ pub(crate) fn encode_backup(server_count: usize, state: &[u8], snapshot: &[u8]) 
 }
 
 /// Atomically creates a write-ahead log with the contents of `persister`.
-pub(crate) fn create(path: &Path, owner: &str, data_id: u64, persister: &Persister) -> Result<()> {
+pub(crate) fn create(
+    path: &Path,
+    owner: &str,
+    data_id: u64,
+    fingerprint: Fingerprint,
+    persister: &Persister,
+) -> Result<()> {
     let title = TitleLine {
         data_id,
+        fingerprint,
         ..TitleLine::new(owner)
     };
     let describe_error = || format!("cannot write {}", path.display());
@@ -136,7 +161,8 @@ pub(crate) fn create(path: &Path, owner: &str, data_id: u64, persister: &Persist
 /// Opens or creates the write-ahead log at `path` for the server `owner`, such as "server 1 of 3".
 /// Returns a persister with the recovered state and snapshot, and the open log.
 ///
-/// Fails without changing the file if it is damaged.
+/// Fails without changing the file if it is damaged. Otherwise the log gets the fingerprint of this
+/// process, so the caller must have checked the old one.
 pub fn open(path: &Path, owner: &str) -> Result<(Persister, Wal)> {
     let entry = FolderEntry::from_path(path).with_context(|| describe_save_error(path))?;
     open_entry(&entry, owner)
@@ -152,6 +178,7 @@ pub(crate) fn open_entry(entry: &FolderEntry, owner: &str) -> Result<(Persister,
         }
         Err(error) => return Err(error).context(format!("cannot read {}", path.display())),
     };
+    title.fingerprint = Fingerprint::current();
     let generation = title.generation;
     title.incarnations.push(Incarnation {
         id: rand::random(),
@@ -187,7 +214,7 @@ fn recover(entry: &FolderEntry, owner: &str, bytes: &[u8]) -> Result<(TitleLine,
     let name = entry.path().display();
     let damaged = |evidence| anyhow!("{name} is damaged.\n{evidence}\n{LOST_DATA_ADVICE}");
     let (title, first_record) = TitleLine::parse(bytes)
-        .context("Its first line is not that of a server's file in format 1, 2 or 3.")
+        .context("Its first line is not that of a server's file in formats 1 to 4.")
         .map_err(damaged)?;
     ensure!(
         title.owner == owner,

@@ -35,11 +35,13 @@ pub fn check_build_command(context: &Context<'_>) -> Result<()> {
     )?;
     shell.write_file("kvraft/src/client.rs", clerk)?;
     store.type_line("build")?;
+    store.wait_for_line("type: build same-format$")?;
+    store.type_line("build same-format")?;
     store.type_line("get x")?;
     store.wait_for_line("\"kept")?;
 
     add_to_startup("assert_eq!(persister.raft_state_size(), 0);")?;
-    store.type_line("build")?;
+    store.type_line("build same-format")?;
     store.type_line("quit")?;
 
     let output = store.finish()?;
@@ -49,7 +51,7 @@ pub fn check_build_command(context: &Context<'_>) -> Result<()> {
     }
     output.assert_contains("\"kept by the new clerk\"")?;
     output.assert_contains("build stopped, because server 0 exited with your new code")?;
-    output.assert_contains("delete the data folder")?;
+    output.assert_contains("undo that, or run make serve with a new DATA")?;
     output.ensure(
         output.count_lines_with("exited unexpectedly") == 1,
         "expected exactly one server to exit",

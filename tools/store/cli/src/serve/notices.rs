@@ -13,7 +13,7 @@ const DISRUPTIVE_SYNC_TIME: Duration = Duration::from_millis(300);
 /// Advice for a server that panicked. The usual cause is that new code cannot decode the data that
 /// the old code persisted.
 const CHANGED_FORMAT_ADVICE: &str =
-    "If you changed Op or Raft's persisted state, quit, delete the data folder, and start again.";
+    "If you changed Op or Raft's persisted state, undo that, or run make serve with a new DATA.";
 
 /// Prints the supervisor's reports about servers, such as elections and exits. The hints about
 /// large saves and a slow disk are each printed only once.

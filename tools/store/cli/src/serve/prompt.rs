@@ -13,6 +13,7 @@ pub const HELP_TEXT: &str = "  \
   cut N, join N, split N N | N, heal           Cut or restore the links between servers.
   slow FROM TO SECONDS                         Delay the RPCs on one link.
   build                                        Rebuild your code, and restart the servers in turn.
+  build same-format                            Do that for changed code that can read the old data.
   quit                                         Stop the servers. Their data is kept.";
 
 /// A command that the user typed at the prompt.
@@ -21,7 +22,10 @@ pub enum Command {
     EmptyLine,
     Help,
     Status,
-    Build,
+    Build {
+        /// Whether the user has confirmed that the new code can read the data.
+        is_same_format: bool,
+    },
     StartDemo,
     StopDemo,
     Quit,
@@ -42,7 +46,12 @@ pub fn parse(line: &str, server_count: usize, leader: Option<usize>) -> Result<C
         [] => Command::EmptyLine,
         ["help" | "?"] => Command::Help,
         ["status"] => Command::Status,
-        ["build"] => Command::Build,
+        ["build"] => Command::Build {
+            is_same_format: false,
+        },
+        ["build", "same-format"] => Command::Build {
+            is_same_format: true,
+        },
         ["demo"] => Command::StartDemo,
         ["demo", "stop"] => Command::StopDemo,
         ["quit" | "exit"] => Command::Quit,

@@ -4,12 +4,14 @@
 //! key/value server, format 1, server 1 of 3
 //! key/value server, format 2, data 5c0e9d41b7a2f683, generation 7, server 1 of 3
 //! key/value server, format 3, data 5c0e9d41b7a2f683, generation 7, starts LIST, server 1 of 3
+//! key/value server, format 4, data ..., generation 7, starts LIST, code 9b1f04ce, server 1 of 3
 //! ```
 //!
 //! `LIST` has a word `ID:GENERATION:BYTES` for each of the server's incarnations. All formats have
-//! the same records. Opening a file converts it to format 3.
+//! the same records. Opening a file converts it to format 4.
 
 use super::history::{Incarnation, Position};
+use crate::fingerprint::Fingerprint;
 
 const TITLE_PREFIX: &str = "key/value server, format ";
 
@@ -23,6 +25,8 @@ pub(super) struct TitleLine {
     /// How many times the log has been rewritten. Each compaction and each restart increases it.
     pub(super) generation: u64,
     pub(super) incarnations: Vec<Incarnation>,
+    /// The code that last wrote the data.
+    pub(super) fingerprint: Fingerprint,
     /// The server that the log belongs to, such as "server 1 of 3".
     pub(super) owner: String,
 }
@@ -34,6 +38,7 @@ impl TitleLine {
             data_id: rand::random(),
             generation: 0,
             incarnations: Vec::new(),
+            fingerprint: Fingerprint::current(),
             owner: owner.to_string(),
         }
     }
@@ -46,19 +51,29 @@ impl TitleLine {
         let line_bytes = file.iter().position(|byte| *byte == b'\n')?;
         let line = str::from_utf8(&file[..line_bytes]).ok()?;
         let fields: Vec<&str> = line.strip_prefix(TITLE_PREFIX)?.split(", ").collect();
-        let (data_id, generation, starts, owner) = match fields[..] {
-            ["1", owner] => return Some((TitleLine::new(owner), line_bytes + 1)),
-            ["2", data_id, generation, owner] => (data_id, generation, "starts", owner),
-            ["3", data_id, generation, starts, owner] => (data_id, generation, starts, owner),
-            _ => return None,
+        let (format, fields) = fields.split_first()?;
+        let (owner, fields) = fields.split_last()?;
+        if !matches!(
+            (*format, fields.len()),
+            ("1", 0) | ("2", 2) | ("3", 3) | ("4", 4)
+        ) {
+            return None;
+        }
+        let mut title = TitleLine {
+            fingerprint: Fingerprint::unknown(),
+            ..TitleLine::new(owner)
         };
-        let starts = starts.strip_prefix("starts")?.split_whitespace();
-        let title = TitleLine {
-            data_id: u64::from_str_radix(data_id.strip_prefix("data ")?, 16).ok()?,
-            generation: generation.strip_prefix("generation ")?.parse().ok()?,
-            incarnations: starts.map(parse_incarnation).collect::<Option<_>>()?,
-            owner: owner.to_string(),
-        };
+        if let [data_id, generation, ..] = fields {
+            title.data_id = u64::from_str_radix(data_id.strip_prefix("data ")?, 16).ok()?;
+            title.generation = generation.strip_prefix("generation ")?.parse().ok()?;
+        }
+        if let Some(starts) = fields.get(2) {
+            let starts = starts.strip_prefix("starts")?.split_whitespace();
+            title.incarnations = starts.map(parse_incarnation).collect::<Option<_>>()?;
+        }
+        if let Some(code) = fields.get(3) {
+            title.fingerprint = Fingerprint(code.strip_prefix("code ")?.to_string());
+        }
         Some((title, line_bytes + 1))
     }
 
@@ -67,14 +82,15 @@ impl TitleLine {
             data_id,
             generation,
             incarnations,
+            fingerprint,
             owner,
         } = self;
         let mut line =
-            format!("{TITLE_PREFIX}3, data {data_id:016x}, generation {generation}, starts");
+            format!("{TITLE_PREFIX}4, data {data_id:016x}, generation {generation}, starts");
         for Incarnation { id, start } in incarnations {
             line += &format!(" {id:x}:{}:{}", start.generation, start.bytes);
         }
-        format!("{line}, {owner}\n").into_bytes()
+        format!("{line}, code {fingerprint}, {owner}\n").into_bytes()
     }
 
     /// Returns the number of servers in the owner's cluster.
