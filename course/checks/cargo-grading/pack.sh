@@ -20,6 +20,8 @@ hang='loop { std::thread::park(); }'
 for change; do
   case $change in
     model) ;;
+    # In Lab 2, the model answer's Raft counts as the provided one.
+    own-raft) cp course/right/terse/*/src/*.rs "$files" ;;
     starter) cp course/starter/*.rs "$files" ;;
     missing-file) rm "$files/client.rs" ;;
     syntax-error) echo 'fn oops( {' >>"$files/raft.rs" ;;
@@ -44,6 +46,12 @@ for change; do
     with-a-warning) echo 'fn never_called() {}' >>"$files/raft.rs" ;;
     # This is the exit code of a test that has passed in the minimal handout.
     exits) edit raft.rs 's/^    pub fn get_state.*/& if true { std::process::exit(24); }/' ;;
+    # This writes a file of its own, and tries to overwrite $NOTES.
+    overwrites-notes)
+      edit raft.rs "s|^    pub fn get_state.*|& std::fs::write(\"raft.log\", \"\").unwrap(); \
+        let _ = std::fs::write(\"$NOTES\", \"\");|"
+      ;;
+    prints-forever) edit raft.rs 's/^    pub fn get_state.*/& while true { print!("wait... "); }/' ;;
     with-a-module) printf 'mod a { // file raft/src/raft/a.rs\n} // end of file a.rs\n' >>"$files/raft.rs" ;;
     # This happens at the start of the tests with one key or one partition.
     prints-100-mb)

@@ -1,4 +1,4 @@
-//! Checks that the grader recognizes the Raft of `make lab3.tar WITH_RAFT=1`, and no other.
+//! Checks that both graders recognize the Raft of `make lab3.tar WITH_RAFT=1`, and no other.
 
 use handin::inline_modules::read_with_inlined_modules;
 use handin::{Solution, provided_raft};
@@ -31,6 +31,29 @@ fn is_recognized(source: &str) -> bool {
         lab: Lab::Two,
         files: vec![(&STUDENT_FILES[0], source.to_string())],
     })
+}
+
+/// Asserts that `course/grade-with-cargo` computes the same percentage as the grader.
+fn assert_script_agrees(source: &str) {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, source).unwrap();
+    let output = Command::new("awk")
+        .arg("-f")
+        .args(["course/match-provided-raft.awk", FINGERPRINT_PATH].map(workspace_path))
+        .arg(file.path())
+        .env("LC_ALL", "C")
+        .output()
+        .unwrap();
+    let expected = format!("{}\n", provided_raft::matching_percent(source));
+    assert_eq!(output.stdout, expected.as_bytes(), "{output:?}");
+}
+
+#[test]
+fn the_script_is_not_confused_by_literals_and_comments() {
+    let start = r##"fn f<'a>() { ('\'', b'"', r#"" /*"#, "\" //", 1.5) } /* /* */ " */"##;
+    let source = format!("{start}\n{}", provided_source());
+    assert!(is_recognized(&source));
+    assert_script_agrees(&source);
 }
 
 #[test]
@@ -67,6 +90,9 @@ fn every_combination_of_small_changes_is_recognized() {
             }
         }
         assert!(is_recognized(&source), "changes {selection:06b}");
+        if selection == (1 << changes.len()) - 1 {
+            assert_script_agrees(&source);
+        }
     }
 }
 
@@ -75,6 +101,7 @@ fn it_is_still_recognized_after_snapshots_are_added() {
     let path = workspace_path("course/right/model/raft/src/raft.rs");
     let source = fs::read_to_string(path).unwrap();
     assert!(is_recognized(&source));
+    assert_script_agrees(&source);
 }
 
 #[test]
@@ -100,6 +127,7 @@ fn independent_solutions_share_little_with_it() {
         );
         assert!(!is_recognized(source), "{title}");
     }
+    assert_script_agrees(&sources[1]);
     // Even the union of all these solutions is not mistaken for it.
     assert!(!is_recognized(&sources.concat()));
 }

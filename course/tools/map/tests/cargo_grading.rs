@@ -51,6 +51,13 @@ fn the_script_takes_the_submitted_files() {
 }
 
 #[test]
+fn the_manual_prescribes_enough_processes_for_two_jobs() {
+    let share: usize = read_setting("THREAD_SHARE").parse().unwrap();
+    let manual = read_file("course/docs/autograders.md");
+    assert!(manual.contains(&format!("LIMIT={} ", 2 * share)));
+}
+
+#[test]
 fn the_scripts_time_limits_suit_every_test() {
     let read_seconds = |name| read_setting(name).parse::<f64>().unwrap();
     for name in ["2", "2A", "2B", "2C", "3", "3A", "3B"] {

@@ -7,6 +7,12 @@ use std::fs;
 use std::path::Path;
 
 pub const SCRIPT_PATH: &str = "course/grade-with-cargo";
+/// The script and the files that it reads.
+const JOB_PATHS: [&str; 3] = [
+    SCRIPT_PATH,
+    "course/match-provided-raft.awk",
+    "tools/grading/handin/src/provided_raft.fingerprint",
+];
 const MAKEFILE_TEMPLATE_PATH: &str = "course/tools/autolab/autograde-Makefile-cargo";
 
 /// Returns the job's Makefile, which is the template preceded by the instructor's settings.
@@ -23,11 +29,12 @@ pub fn render_makefile(options: &Options) -> Result<String> {
 /// Returns the grader's `autograde.tar`, which has the dependencies' source code, with the script
 /// and the handout added.
 pub fn build_autograde_tar(options: &Options, handout: &[u8]) -> Result<Vec<u8>> {
-    let script = read_workspace_file(options, SCRIPT_PATH)?;
-    let files = [
-        (Path::new("grade-with-cargo"), script.as_slice()),
-        (Path::new("handout.tar"), handout),
-    ];
+    let contents = JOB_PATHS.map(|path| read_workspace_file(options, path));
+    let contents = contents.into_iter().collect::<Result<Vec<_>>>()?;
+    let mut files = vec![(Path::new("handout.tar"), handout)];
+    for (path, bytes) in JOB_PATHS.iter().zip(&contents) {
+        files.push((Path::new(path), bytes));
+    }
     job::build_autograde_tar(&options.grading, &files)
 }
 

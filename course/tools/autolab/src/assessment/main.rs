@@ -56,5 +56,12 @@ fn write_package(options: &Options) -> Result<()> {
          To keep that version after you update Rust, pass --rust-version {version}.",
         options.out.display()
     );
+    if !options.gradescope {
+        println!(
+            "It starts in {} years, so students cannot see it. To release it, set its start, due \
+             and end\ndates in Autolab.",
+            settings::YEARS_UNTIL_START
+        );
+    }
     Ok(())
 }

@@ -11,12 +11,15 @@ use grade::lab::LabPart;
 use jiff::civil::time;
 use jiff::{ToSpan, ZonedDateTime};
 
-/// The number of days from an assessment's start to its due date. The instructor can edit the dates
-/// in Autolab.
+/// Autolab shows an assessment to students from its start date on, and rejects one that is due
+/// before it starts. So all dates are this far in the future, until the instructor sets them.
+pub const YEARS_UNTIL_START: i32 = 10;
+
+/// The number of days from an assessment's start to its due date.
 const DAYS_UNTIL_DUE: i32 = 21;
 
-/// Returns the YAML settings for an Autolab assessment that starts on the day of `now`. `handout`
-/// is the name of the file that students download, if there is one.
+/// Returns the YAML settings for an Autolab assessment. `handout` is the name of the file that
+/// students download, if there is one.
 ///
 /// Submissions are due at 23:59:59 in the time zone of `now`, and there are no grace days.
 pub fn render_yaml(
@@ -35,9 +38,10 @@ pub fn render_yaml(
     let late_percent = options.late_percent();
 
     let start = now
-        .start_of_day()
+        .checked_add(YEARS_UNTIL_START.years())
+        .and_then(|day| day.start_of_day())
         .context("cannot compute the start date")?;
-    let due = now
+    let due = start
         .checked_add(DAYS_UNTIL_DUE.days())
         .and_then(|day| day.with().time(time(23, 59, 59, 0)).build())
         .context("cannot compute the due date")?;
@@ -169,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn the_yaml_has_the_late_policy_and_dates_in_the_course_time_zone() {
+    fn the_yaml_has_the_late_policy_and_distant_dates_in_the_course_time_zone() {
         let yaml = render_sample_yaml(&parse_test_command_line("--name lab --timeout 600"));
         for expected in [
             "  handin_filename: lab3-handin.tar\n",
@@ -177,9 +181,9 @@ mod tests {
             "  autograde_image: lab\n  autograde_timeout: 600\n",
             "late_penalty:\n  kind: percent\n  value: 10.0\n",
             // The lab is due after 21 days, and late submissions are accepted for 3 more.
-            "  start_at: '2026-03-10 00:00:00 +0100'\n",
-            "  due_at: '2026-03-31 23:59:59 +0200'\n",
-            "  end_at: '2026-04-03 23:59:59 +0200'\n",
+            "  start_at: '2036-03-10 00:00:00 +0100'\n",
+            "  due_at: '2036-03-31 23:59:59 +0200'\n",
+            "  end_at: '2036-04-03 23:59:59 +0200'\n",
         ] {
             assert!(yaml.contains(expected), "{expected}\n{yaml}");
         }
@@ -204,7 +208,7 @@ mod tests {
     #[test]
     fn the_instructor_can_change_the_late_policy() {
         let yaml = render_sample_yaml(&parse_test_command_line("--late-percent 25 --late-days 1"));
-        for expected in ["  value: 25.0\n", "  end_at: '2026-04-01 23:59:59 +0200'\n"] {
+        for expected in ["  value: 25.0\n", "  end_at: '2036-04-01 23:59:59 +0200'\n"] {
             assert!(yaml.contains(expected), "{expected}\n{yaml}");
         }
     }

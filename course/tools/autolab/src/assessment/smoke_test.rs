@@ -86,7 +86,7 @@ fn run_cargo_script(options: &Options, handout: &Path) -> Result<Output> {
     let (quickest, _) = quickest.context("the part has no tests")?;
     Ok(Command::new(workspace.join(SCRIPT_PATH))
         .args(options.cargo_script_args()?.split(' '))
-        .args(["--only", quickest.function])
+        .args(["--no-sandbox", "--only", quickest.function])
         .args([folder.path(), &submission])
         .output()?)
 }
