@@ -35,15 +35,15 @@ fn is_recognized(source: &str) -> bool {
 
 /// Asserts that `course/grade-with-cargo` computes the same percentage as the grader.
 fn assert_script_agrees(source: &str) {
-    let file = tempfile::NamedTempFile::new().unwrap();
-    fs::write(&file, source).unwrap();
+    let file = tempfile::NamedTempFile::new().expect("a temporary file");
+    fs::write(&file, source).expect("the file is writable");
     let output = Command::new("awk")
         .arg("-f")
         .args(["course/match-provided-raft.awk", FINGERPRINT_PATH].map(workspace_path))
         .arg(file.path())
         .env("LC_ALL", "C")
         .output()
-        .unwrap();
+        .expect("awk starts");
     let expected = format!("{}\n", provided_raft::matching_percent(source));
     assert_eq!(output.stdout, expected.as_bytes(), "{output:?}");
 }
