@@ -12,6 +12,7 @@ help-course: help-students
 	@echo "  make gradescope        Build lab3-gradescope.zip for Gradescope. LAB selects the part."
 	@echo "  make open HANDIN=FILE  Turn a submission into a workspace. LAB selects the part, and"
 	@echo "                         WITH_RAFT=1 replaces the student's Raft with a working one."
+	@echo "                         HIDDEN=FOLDER adds your hidden tests."
 	@echo
 	@echo "For maintainers: checks (see course/CONTRIBUTING.md)"
 	@echo "  make starter-check     Lint the handout, and check that its tests fail with clear messages."
@@ -96,6 +97,7 @@ open:
 	@$(EXPAND_HOME); \
 	$(QUIET_CARGO) run --package open-submission -- --part $(call QUERY_LAB,part) \
 	  $(if $(call IS_ON,WITH_RAFT),--with-raft)$(MINIMAL_OPTION) \
+	  $(if $(call IS_ON,NO_SANDBOX),--no-sandbox) $(if $(HIDDEN),--hidden "$(HIDDEN:~/%=$(HOME)/%)") \
 	  $${OPENED_FOLDER:+"--solution-folder=$$OPENED_FOLDER"} -- "$$OPENED_HANDIN"
 
 gradescope-check:

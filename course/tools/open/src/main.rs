@@ -1,13 +1,15 @@
 //! `make open`: puts a submission's source files into a new handout, so that staff can debug it.
 //!
-//! That code will run outside the sandbox, so it must first pass the grader's checks for forbidden
-//! code. Compiling it runs none of it, because a submission has no build script or proc macro.
-//! The minimal handout has no rules, so with `--minimal` forbidden code only causes a warning.
+//! The workspace runs that code in a sandbox. The code must also pass the grader's checks for
+//! forbidden code, except with `--minimal`, because the minimal handout has no rules. Compiling it
+//! runs none of it, because a submission has no build script or proc macro.
 #![forbid(unsafe_code)]
+
+mod sandbox;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use clap::Parser;
-use grade::{RejectionKind, replace_control_chars};
+use grade::{RejectionKind, is_hidden_test, replace_control_chars};
 use handin::Solution;
 use lab::LabPart;
 use rules::Violation;
@@ -26,8 +28,8 @@ const COMPILE_ERROR_WARNING: &str =
     "warning: the submission does not compile, so its macros may not have been checked";
 
 const EXCUSED_VIOLATION_WARNING: &str = "\
-warning: read the whole submission before you run it outside the sandbox. It has at least this code,
-which the full handout forbids:";
+warning: read the whole submission before you start cargo yourself. It has at least this code, which
+the full handout forbids:";
 
 const SAME_RAFT_NOTE: &str = "\
 The submission already uses the provided Raft, so no second workspace is needed.
@@ -46,9 +48,17 @@ struct Cli {
     /// Replace the student's Raft with the provided one
     #[arg(long)]
     with_raft: bool,
-    /// Only --minimal and the options that choose among a submission's files have an effect.
+    /// Only --minimal, --hidden, --no-sandbox and the options that choose among a submission's
+    /// files have an effect.
     #[command(flatten)]
     grading: grade::Options,
+}
+
+impl Cli {
+    /// Hidden tests need the full handout's harness, with which the grader also runs them.
+    fn opens_minimal_handout(&self) -> bool {
+        self.grading.is_minimal() && self.grading.hidden_tests().is_none()
+    }
 }
 
 fn main() -> ExitCode {
@@ -60,13 +70,18 @@ fn main() -> ExitCode {
 }
 
 fn open(cli: &Cli) -> Result<()> {
-    let part = cli.grading.part;
-    let is_minimal = cli.grading.is_minimal();
+    let part = cli.grading.lab_part();
     ensure!(
         !cli.with_raft || part == LabPart::Lab3A,
         "WITH_RAFT=1 works only for 3A, because the other parts test the student's own Raft."
     );
     cli.grading.validate_minimal()?;
+    if let Some(hidden) = cli.grading.hidden_tests() {
+        hidden.validate(part, Path::new("."))?;
+    }
+    if !cli.grading.no_sandbox {
+        sandbox::ensure_available()?;
+    }
     let mut solution = read_solution(cli)?;
     report_violations(cli, solution.violations())?;
 
@@ -87,6 +102,12 @@ fn open(cli: &Cli) -> Result<()> {
         grade::force_remove_dir(&workspace.path().join(file.path).with_extension(""));
         errors = build(cli, &solution, workspace.path())?;
     }
+    if errors.is_none() {
+        add_hidden_tests(cli, workspace.path())?;
+    }
+    if !cli.grading.no_sandbox {
+        sandbox::install(workspace.path())?;
+    }
     workspace.disable_cleanup(true);
     let name = workspace.path().file_name().unwrap_or_default();
     let folder = format!("{WORKSPACES_DIR}/{}", name.display());
@@ -95,8 +116,8 @@ fn open(cli: &Cli) -> Result<()> {
         if own_errors.is_some() {
             eprintln!("{COMPILE_ERROR_WARNING}");
             println!("Fix the errors in {folder}, but do not run it there. Open it again with:");
-            let minimal = if is_minimal { " MINIMAL=1" } else { "" };
-            println!("  make open HANDIN={folder} LAB={part}{minimal}");
+            let settings = format_make_settings(cli);
+            println!("  make open HANDIN={folder} LAB={part}{settings}");
             return Ok(());
         }
         eprintln!("{PROVIDED_RAFT_WARNING}");
@@ -107,11 +128,34 @@ fn open(cli: &Cli) -> Result<()> {
         println!("  unset CARGO_TARGET_DIR CARGO_BUILD_TARGET_DIR");
     }
     match part {
-        _ if !is_minimal => println!("  make next LAB={part}"),
+        _ if cli.grading.hidden_tests().is_some() => {
+            for (test, _) in cli.grading.selected_tests()? {
+                if is_hidden_test(test) {
+                    println!("  cargo test -p {} {}", part.lab().package(), test.function);
+                }
+            }
+        }
+        _ if !cli.opens_minimal_handout() => println!("  make next LAB={part}"),
         LabPart::Lab3 => println!("  make lab3a lab3b"),
         _ => println!("  make lab{}", part.as_str().to_lowercase()),
     }
     Ok(())
+}
+
+/// Returns the settings that `make open` needs to open another submission in the same way.
+fn format_make_settings(cli: &Cli) -> String {
+    let mut settings = String::new();
+    if cli.grading.is_minimal() {
+        settings += " MINIMAL=1";
+    }
+    if cli.grading.no_sandbox {
+        settings += " NO_SANDBOX=1";
+    }
+    if let Some(hidden) = cli.grading.hidden_tests() {
+        let folder = hidden.folder.to_string_lossy().replace('\'', r"'\''");
+        settings += &format!(" HIDDEN='{folder}'");
+    }
+    settings
 }
 
 /// Finds the student's files as the grader does.
@@ -141,7 +185,7 @@ fn report_violations(cli: &Cli, violations: impl IntoIterator<Item = Violation>)
     }
     ensure!(
         cli.grading.is_minimal(),
-        "the submission breaks the rules, and would run outside the sandbox{list}\n  \
+        "the submission breaks the rules{list}\n  \
          help: if the student had the minimal handout, add MINIMAL=1"
     );
     print_untrusted(&format!("{EXCUSED_VIOLATION_WARNING}{list}"));
@@ -171,7 +215,7 @@ fn create_workspace(cli: &Cli) -> Result<TempDir> {
     let mut pack = Command::new("course/starter/pack");
     let mut unpack = Command::new("course/starter/unpack-built");
     unpack.args([&handout, workspace.path()]);
-    if cli.grading.is_minimal() {
+    if cli.opens_minimal_handout() {
         pack.arg("--minimal");
     } else {
         unpack.args(["lab", "next", "handin", "play"]);
@@ -190,13 +234,7 @@ fn build(cli: &Cli, solution: &Solution, workspace: &Path) -> Result<Option<Stri
     let wrapper = evidence.path().join("rustc-wrapper");
     fs::copy(RUSTC_WRAPPER, &wrapper)?;
     fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755))?;
-    let output = lab::quiet_cargo(&std::env::current_dir()?)
-        .args(["build", "--test=test_test"])
-        .args((!cli.grading.is_minimal()).then_some("--config=.config/quick.toml"))
-        .args(["--package", solution.lab.package()])
-        .current_dir(workspace)
-        .env("CARGO_TARGET_DIR", "target")
-        .env("CARGO_BUILD_BUILD_DIR", "target")
+    let output = build_command(cli, workspace)?
         .env("RUSTC_WRAPPER", wrapper)
         .env("GRADE_EVIDENCE_DIR", evidence.path())
         .output()
@@ -222,6 +260,39 @@ fn build(cli: &Cli, solution: &Solution, workspace: &Path) -> Result<Option<Stri
         }
     }
     Ok((!is_built).then(|| String::from_utf8_lossy(&output.stdout).into_owned()))
+}
+
+fn build_command(cli: &Cli, workspace: &Path) -> Result<Command> {
+    let mut cargo = lab::quiet_cargo(&std::env::current_dir()?);
+    cargo
+        .args(["build", "--test=test_test"])
+        .args((!cli.opens_minimal_handout()).then_some("--config=.config/quick.toml"))
+        .args(["--package", cli.grading.part.lab().package()])
+        .current_dir(workspace)
+        .env("CARGO_TARGET_DIR", "target")
+        .env("CARGO_BUILD_BUILD_DIR", "target");
+    Ok(cargo)
+}
+
+/// Adds any hidden tests to the lab's. Like the grader, this leaves out a file for another part
+/// if it does not compile.
+fn add_hidden_tests(cli: &Cli, workspace: &Path) -> Result<()> {
+    let Some(hidden) = cli.grading.hidden_tests() else {
+        return Ok(());
+    };
+    let part = cli.grading.lab_part();
+    let hidden_dir = hidden.install(part, "test_test", workspace)?;
+    loop {
+        let output = build_command(cli, workspace)?.output()?;
+        if output.status.success() {
+            return Ok(());
+        }
+        let errors = String::from_utf8_lossy(&output.stdout);
+        ensure!(
+            hidden.leave_out_rejected_file(part, &hidden_dir, &errors)?,
+            "the hidden tests do not compile with this submission:\n{errors}"
+        );
+    }
 }
 
 /// Runs one of the course's scripts, and returns its standard output.
