@@ -58,7 +58,7 @@ fn run_grader(options: &Options) -> Result<Output> {
     command
         .args(["run", "--quiet", "--package=grade", "--bin=grade", "--"])
         .args(["handin", SOLUTION_DIR, "--cache=target/grade-cache"])
-        .args(["--part=2A", "--tests=initial"])
+        .args(["--part=2A", "--tests=initial", "--no-sandbox"])
         .current_dir(&options.grading.workspace);
     if harness::CAN_SIMULATE {
         command.args(["--time=simulated", "--seeds=1", "--first-seed=1"]);
