@@ -70,7 +70,7 @@ fn main() -> ExitCode {
 }
 
 fn open(cli: &Cli) -> Result<()> {
-    let part = cli.grading.lab_part();
+    let part = cli.grading.part;
     ensure!(
         !cli.with_raft || part == LabPart::Lab3A,
         "WITH_RAFT=1 works only for 3A, because the other parts test the student's own Raft."
@@ -280,7 +280,7 @@ fn add_hidden_tests(cli: &Cli, workspace: &Path) -> Result<()> {
     let Some(hidden) = cli.grading.hidden_tests() else {
         return Ok(());
     };
-    let part = cli.grading.lab_part();
+    let part = cli.grading.part;
     let hidden_dir = hidden.install(part, "test_test", workspace)?;
     loop {
         let output = build_command(cli, workspace)?.output()?;

@@ -111,7 +111,7 @@ pub struct Options {
     pub processes: u64,
     /// Grade even if this machine has no sandbox. A submission can then change your files.
     #[arg(long)]
-    no_sandbox: bool,
+    pub no_sandbox: bool,
     /// The part of the lab to grade: 2, 2A, 2B, 2C, 2D, 3, 3A or 3B.
     #[arg(long, value_name = "PART", default_value_t = LabPart::Lab3A)]
     pub part: LabPart,
