@@ -53,7 +53,7 @@ impl Rafts {
     ) -> Rafts {
         let (killed, channels) = unbounded();
         labrpc::go("apply reader of killed servers", move || {
-            drain_apply_channels_of_killed_servers(&channels)
+            harness::run_for_killed_servers(|| drain_apply_channels_of_killed_servers(&channels));
         });
         Rafts {
             make_service: Box::new(make_service),

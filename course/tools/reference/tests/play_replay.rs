@@ -136,7 +136,9 @@ fn replay_exits_with_1_for_a_failed_run_and_2_for_an_invalid_step() {
         "0 elect 1; 1 crash 1 before a save",
         "0 elect 1; 1 crash 1 before a save; 2 restart 1",
     ] {
-        let output = combined_output(&replay(steps));
+        let output = replay(steps);
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        let output = combined_output(&output);
         assert!(
             output.contains("did not crash before a save: there was none"),
             "{steps}: {output}"

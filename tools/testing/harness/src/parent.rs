@@ -5,6 +5,7 @@ mod arguments;
 mod cargo_command;
 mod child_process;
 mod child_results;
+mod empty_run;
 mod filter;
 mod first_task;
 mod interrupt;
@@ -57,7 +58,7 @@ use selected_tests::{Selection, run_selected};
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// The exit code if a filter matches no test. cargo-nextest uses the same code.
+/// The exit code if a filter matches no test, or no test would run. cargo-nextest uses it too.
 const NO_MATCH_EXIT_CODE: u8 = 4;
 
 /// The seed of the tools' own tests that are always simulated, unless the user sets `LAB_SIM`. It
@@ -105,6 +106,7 @@ pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -
     };
     let selected = arguments.selected_tests(&names[first_candidate..]);
     let is_simulated = environment.is_simulated;
+    let real_time_count = if is_simulated { 0 } else { tests.len() };
     let has_steps = !simulation.template.steps.as_slice().is_empty();
     let replayed_seed = simulation
         .first_seed
@@ -115,9 +117,13 @@ pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -
 
     let selection = Selection {
         names: &names,
-        real_time_count: if is_simulated { 0 } else { tests.len() },
+        real_time_count,
         selected: &selected,
     };
+    if let Some(error) = empty_run::find_error(&arguments, selection) {
+        eprintln!("{error}");
+        return Ok(ExitCode::from(NO_MATCH_EXIT_CODE));
+    }
     let results = run_selected(
         &arguments,
         environment,

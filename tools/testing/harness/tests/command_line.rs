@@ -204,11 +204,12 @@ fn summary_repeats_the_headline_but_not_the_event_history() {
 #[test]
 fn always_simulated_test_is_ignored_without_the_simulator() {
     let expected = if harness::CAN_SIMULATE {
-        "1 passed"
+        "2 passed"
     } else {
         "1 ignored"
     };
-    run_sample("measures_time", &[]).assert_passed_with(&[expected]);
+    let mut command = sample_command(&["--exact", "passes", "measures_time"]);
+    capture_output(&mut command).assert_passed_with(&[expected]);
 }
 
 #[test]
@@ -279,7 +280,10 @@ fn create_workspace() -> TempDir {
         ),
         ("one/src/lib.rs", &start_sample),
         ("two/Cargo.toml", "package.name = 'two'"),
-        ("two/src/lib.rs", "mod deep { #[test] fn only_in_two() {} }"),
+        (
+            "two/src/lib.rs",
+            "mod deep { #[test] fn only_in_two() {} #[test] #[ignore] fn ignored_in_two() {} }",
+        ),
     ] {
         let path = workspace.path().join(path);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -298,6 +302,12 @@ fn filter_may_match_in_another_binary_that_cargo_runs() {
         (".", "-p one only_in_two", 4),
         // libtest does not accept Go-style names.
         (".", "OnlyInTwo", 4),
+        (".", "-- dies_not only_in_two --skip dies_not", 0),
+        (".", "-- only_in_two --skip only", 4),
+        (".", "-- --ignored", 0),
+        (".", "only_in_two -- --ignored", 4),
+        (".", "ignored_in_two", 4),
+        (".", "ignored_in_two -- --include-ignored", 0),
         ("one", "only_in_two", 4),
         ("one", "--workspace only_in_two", 0),
     ] {

@@ -41,13 +41,14 @@ impl fmt::Display for Ending {
     }
 }
 
-/// Runs `command` to its end. Returns how it ended, and its last state.
-pub fn run(mut command: Command) -> io::Result<(Ending, String)> {
+/// Runs `command`, which starts the test `name`. Returns how it ended, and its last state.
+pub fn run(mut command: Command, name: &str) -> io::Result<(Ending, String)> {
     // A core dump would otherwise include the unused part of each deep stack.
     let _ = fs::write("/proc/self/coredump_filter", "0");
     labrpc::set_default_stack_size(&mut command);
     let (reader, writer) = io::pipe()?;
-    let output_thread = thread::Builder::new().spawn(move || show_output(reader))?;
+    let name = name.to_string();
+    let output_thread = thread::Builder::new().spawn(move || show_output(reader, &name))?;
     let mut child = command
         // Each Get copies a value that is a little longer than the last, so no copy fits the hole
         // that an earlier one left in the heap. This makes glibc keep large blocks out of it.
@@ -79,7 +80,7 @@ fn wait_for_end(child: &mut Child) -> io::Result<Ending> {
 
 /// Shows the child's output as it arrives, and returns its last state. This avoids `println!`,
 /// whose output Rust's test runner would hold back.
-fn show_output(pipe: PipeReader) -> io::Result<String> {
+fn show_output(pipe: PipeReader, name: &str) -> io::Result<String> {
     let mut reader = BufReader::new(pipe);
     let mut read_more = |line: &mut Vec<u8>| {
         let mut limited = reader.by_ref().take(MAX_LINE_BYTES);
@@ -97,6 +98,10 @@ fn show_output(pipe: PipeReader) -> io::Result<String> {
             let _ = write!(stdout(), "{unfinished_line}");
             state = new_state.trim_end_matches('\n').replace('\r', "\n");
         } else if text != "running 1 test\n" {
+            // Rust prints this before it aborts. Even after a pass, the test's own thread counts.
+            if text.ends_with("overflowed its stack\n") && text.contains(&format!("'{name}'")) {
+                state.clear();
+            }
             let _ = write!(stdout(), "{text}");
         }
         line.clear();

@@ -108,6 +108,14 @@ pub(super) fn is_lab_frame(frame: &sim::Frame) -> bool {
     SourceLine::from_frame(frame).is_some()
 }
 
+/// Returns whether any of the frames is in the code under test.
+pub(super) fn has_solution_frame(frames: &[sim::Frame]) -> bool {
+    let mut files = frames
+        .iter()
+        .filter_map(|frame| source_files::relative_to_workspace(&frame.file));
+    files.any(|file| source_files::is_server_or_clerk_file(&source_files::display_path(file)))
+}
+
 /// Formats the frames that are in the lab's code, one per line.
 pub(super) fn format_lab_frames(frames: &[sim::Frame]) -> String {
     let lines = lab_source_lines(frames);

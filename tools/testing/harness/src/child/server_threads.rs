@@ -82,6 +82,11 @@ impl ServerThreads {
     }
 }
 
+/// Whether threads with this tag belong to a server.
+pub(super) fn is_server(tag: usize) -> bool {
+    with_registry(|registry| SOLUTION_TAG < tag && tag <= registry.last_tag)
+}
+
 /// Whether the server whose threads have this tag has been killed.
 pub(super) fn is_killed(tag: usize) -> bool {
     with_registry(|registry| registry.kill_times.contains_key(&tag))

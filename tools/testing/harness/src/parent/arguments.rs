@@ -54,7 +54,7 @@ Options:
 Exit codes:
     0  all tests passed
     2  invalid command line or environment variable
-    4  a filter matches no test
+    4  a filter matches no test, or no test ran
   101  a test failed
 ";
 

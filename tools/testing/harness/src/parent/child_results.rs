@@ -44,6 +44,7 @@ pub(super) struct ChildResults {
     pub(super) late_panic: Option<String>,
     /// The warning that the test could not check its rule, which is also in `warnings`.
     pub(super) unchecked_rule: Option<String>,
+    pub(super) is_inconclusive: bool,
     pub(super) leak_warning: Option<String>,
     pub(super) cpu_time: Option<Duration>,
     pub(super) metrics: Option<String>,
@@ -130,6 +131,7 @@ impl ChildResults {
                 self.unchecked_rule = Some(text.clone());
                 self.store_warning(text);
             }
+            ChildMessage::Inconclusive => self.is_inconclusive = true,
             ChildMessage::Leak { text } => self.leak_warning = Some(text),
             ChildMessage::CpuTime(time) => self.cpu_time = Some(time),
             ChildMessage::LatePanic { text } => {

@@ -263,6 +263,8 @@ pub(super) struct ChildRun {
     pub(super) leak_warning: Option<String>,
     /// The one among the test's warnings that says that it could not check its rule.
     pub(super) unchecked_rule: Option<String>,
+    /// Whether the test passed, but some of the user's steps missed.
+    pub(super) is_inconclusive: bool,
     /// The CPU time of a pass, or its real time if the child did not report that.
     pub(super) cpu_time: Duration,
 }
@@ -273,6 +275,7 @@ impl From<TestFailure> for ChildRun {
             test: failure.into(),
             leak_warning: None,
             unchecked_rule: None,
+            is_inconclusive: false,
             cpu_time: Duration::ZERO,
         }
     }
@@ -396,6 +399,7 @@ pub(super) fn run_child(
     ChildRun {
         leak_warning: results.leak_warning.take(),
         unchecked_rule: results.unchecked_rule.take(),
+        is_inconclusive: results.is_inconclusive,
         cpu_time: results.cpu_time.unwrap_or(started.elapsed()),
         test: build_finished_test(result, result_offset, results, &request),
     }

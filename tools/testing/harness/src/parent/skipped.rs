@@ -20,7 +20,7 @@ pub fn skip_tests(suffix: &'static str, reason: &'static str) {
     SKIPPED.get_or_init(|| SkippedTests { suffix, reason });
 }
 
-fn reason_to_skip(test: &str) -> Option<&'static str> {
+pub(super) fn reason_to_skip(test: &str) -> Option<&'static str> {
     let skipped = SKIPPED.get()?;
     test.ends_with(skipped.suffix).then_some(skipped.reason)
 }

@@ -1,6 +1,6 @@
 //! Combines a test's passing seeds, so that running more seeds hides no warning.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A test's pass with one seed.
 pub(super) struct SeedPass {
@@ -9,6 +9,8 @@ pub(super) struct SeedPass {
     pub(super) warnings: Vec<String>,
     /// The one among `warnings` that says that the test could not check its rule.
     pub(super) unchecked_rule: Option<String>,
+    /// Whether some of the user's steps missed.
+    pub(super) is_inconclusive: bool,
 }
 
 /// A warning, as the lowest seed that had it worded it.
@@ -21,8 +23,11 @@ pub(super) struct SeedWarning {
 /// The passes of one test.
 #[derive(Default)]
 pub(super) struct Passes {
-    /// The output of the most recent pass.
+    /// The output of the lowest seed.
     pub(super) output: Vec<u8>,
+    pub(super) seeds: BTreeSet<u64>,
+    /// Whether all of the user's steps took effect in some pass.
+    pub(super) is_conclusive: bool,
     /// The warnings by their first lines without digits, because numbers vary from seed to seed.
     warnings: BTreeMap<String, SeedWarning>,
     has_checked_rule: bool,
@@ -30,7 +35,11 @@ pub(super) struct Passes {
 
 impl Passes {
     pub(super) fn add(&mut self, pass: SeedPass) {
-        self.output = pass.output;
+        self.seeds.insert(pass.seed);
+        if self.seeds.first() == Some(&pass.seed) {
+            self.output = pass.output;
+        }
+        self.is_conclusive |= !pass.is_inconclusive;
         self.has_checked_rule |= pass.unchecked_rule.is_none();
         for text in pass.warnings {
             let first_line = text.lines().next().unwrap_or_default();
