@@ -8,6 +8,10 @@
 
 #[path = "test_test/brute_force.rs"]
 mod brute_force;
+#[path = "../examples/history/cas.rs"]
+mod cas;
+#[path = "test_test/register.rs"]
+mod register;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -16,14 +20,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use cas::{CasInput, CasModel, CasOutput};
 use linearizability::{
-    CasInput, CasModel, CasOutput, CheckResult, Event, Kind, KvInput, KvModel, KvOp, KvOutput,
-    Model, Operation, RegisterInput, RegisterModel, check_events, check_events_timeout,
-    check_operations, check_operations_timeout,
+    CheckResult, Event, Kind, KvInput, KvModel, KvOp, KvOutput, Model, Operation, check_events,
+    check_events_timeout, check_operations, check_operations_timeout, explain_operations,
 };
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
+use register::{RegisterInput, RegisterModel};
 
 type KvOperation = Operation<KvInput, KvOutput>;
 type KvEvent = Event<KvInput, KvOutput>;
@@ -336,7 +341,7 @@ fn corrupt_last_get(history: &mut [KvOperation]) {
     last.output.value.pop();
 }
 
-/// Benchmarks the checker and prints the table in `src/search/cost.md`. Run it with
+/// Benchmarks the checker and prints a table. Run it with
 /// `cargo test -p linearizability --test test_test cost -- --ignored --nocapture`.
 #[test]
 #[ignore = "this is a benchmark"]
@@ -545,6 +550,33 @@ fn an_illegal_part_ends_the_search_of_the_others() {
         "waited for the hard part: {:?}",
         started.elapsed()
     );
+}
+
+#[test]
+fn a_hard_part_does_not_starve_the_explanation_of_another() {
+    let mut history = history_that_needs_exponential_search("x");
+    history.extend([put("y", "a", 0, 1), get("y", "never put", 2, 3)]);
+    let explanation = explain_operations(&UnoptimizedKvModel, &history, Duration::from_secs(1));
+    assert_eq!(explanation.result, CheckResult::Illegal);
+    assert_eq!(explanation.violations[0].order, [21]);
+    assert_eq!(explanation.violations[0].refused, [22]);
+}
+
+#[test]
+fn more_than_64_operations_can_overlap() {
+    // The appends are required if they return before the get, and otherwise optional.
+    for ret in [1, i64::MAX] {
+        let values: Vec<_> = (0..150).map(|number| format!("{number},")).collect();
+        let mut history: Vec<_> = values
+            .iter()
+            .map(|value| append("x", value, 0, ret))
+            .collect();
+        let reversed: String = values.into_iter().rev().collect();
+        history.push(get("x", &reversed, 2, 3));
+        assert_check_result(&KvModel, &history, true, "the appends ran in reverse");
+        history.push(get("x", "0,", 4, 5));
+        assert_check_result(&KvModel, &history, false, "the value shrank");
+    }
 }
 
 #[test]

@@ -1,9 +1,10 @@
 //! Converts a Jepsen history of register operations into operations for the checker.
 
+use crate::cas::{CasInput, CasOutput};
 use crate::edn::{Entry, as_pair, get_field, name_or_empty, read_entries};
 use crate::register::{KeyedInput, KeyedRegisters};
 use clojure_reader::edn::Edn;
-use linearizability::{CasInput, CasOutput, Operation};
+use linearizability::Operation;
 use std::collections::HashMap;
 
 /// The return time of an operation that never got a reply.

@@ -18,6 +18,7 @@
 //! The exit code is 0 if the history is linearizable, 1 if it is not, and 2 after an error or a
 //! timeout.
 
+mod cas;
 mod edn;
 mod jepsen;
 mod page;

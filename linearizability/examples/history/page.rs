@@ -3,7 +3,7 @@
 #[path = "../../../tools/debugging/report/src/page/script.rs"]
 mod script;
 
-use linearizability::{CheckResult, Explanation, Model, Operation, PartExplanation};
+use linearizability::{CheckResult, Explanation, Model, Operation, Violation};
 use script::{HTML_TEMPLATE, PAGE_SCRIPT};
 use serde_json::{Value, json};
 
@@ -35,18 +35,11 @@ fn build_page_data<M: Model>(
     clients: &[String],
     explanation: &Explanation,
 ) -> Value {
-    let mut illegal_parts: Vec<_> = explanation
-        .parts
-        .iter()
-        .filter(|part| part.result == CheckResult::Illegal)
-        .collect();
-    illegal_parts.sort_by_key(|part| stuck_operation(part).map(|index| history[index].ret));
-    let findings: Vec<Value> = illegal_parts
-        .iter()
-        .copied()
-        .map(counterexample_json)
-        .collect();
-    let first_stuck = illegal_parts.first().copied().and_then(stuck_operation);
+    let violations = &explanation.violations;
+    let findings: Vec<Value> = violations.iter().map(counterexample_json).collect();
+    let first_stuck = violations
+        .first()
+        .and_then(|first| first.refused.first().copied());
 
     let message = match (explanation.result, first_stuck) {
         (CheckResult::Ok, _) => "linearizable".to_string(),
@@ -79,24 +72,17 @@ fn build_page_data<M: Model>(
     })
 }
 
-/// Returns the history index of the operation at which the part's longest valid order gets stuck.
-/// If several operations cannot come next, this is the one that returned first.
-fn stuck_operation(part: &PartExplanation) -> Option<usize> {
-    part.prefixes[0].refused.first().copied()
-}
-
 /// Returns the JSON for a part of the history that is not linearizable. It lists the part's longest
 /// valid order and the operations that cannot follow that order.
-fn counterexample_json(part: &PartExplanation) -> Value {
-    let prefix = &part.prefixes[0];
+fn counterexample_json(part: &Violation) -> Value {
     let note = format!(
         "The longest valid order contains {} of the {} operations in this part.",
-        prefix.order.len(),
+        part.order.len(),
         part.operations.len()
     );
     json!({
-        "order": prefix.order,
-        "refused": prefix.refused,
+        "order": part.order,
+        "refused": part.refused,
         "part": part.operations,
         "note": note,
     })

@@ -1,6 +1,7 @@
 //! The model of Jepsen's compare-and-set registers, whose keys and values can be any EDN value.
 
-use linearizability::{CasInput, CasModel, CasOutput, Kind, Model, Operation};
+use crate::cas::{CasInput, CasModel, CasOutput};
+use linearizability::{Kind, Model, Operation};
 use std::collections::BTreeMap;
 
 /// A model with one independent compare-and-set register per key.

@@ -1,10 +1,7 @@
 //! Compares the checker with a brute-force checker, which tries every order, on small random
 //! histories.
 
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
-
-use linearizability::{Explanation, PartExplanation, Prefix, explain_events, explain_operations};
+use linearizability::{Explanation, Violation};
 
 use super::*;
 
@@ -55,26 +52,23 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
             })
     }
 
-    /// Tries every valid continuation of `order`. For each operation `i`, it raises `longest[i]` to
-    /// the length of the longest valid order that contains that operation.
-    fn find_longest_prefix_lengths(
+    /// Returns the length of the longest valid order that starts with `order`, by trying them all.
+    fn longest_length(
         &self,
         part: &[&Operation<I, O>],
         state: &S,
         order: &mut Vec<usize>,
-        longest: &mut [usize],
-    ) {
-        for &placed in order.iter() {
-            longest[placed] = longest[placed].max(order.len());
-        }
+    ) -> usize {
+        let mut longest = order.len();
         for next in next_candidates(part, order) {
             let mut state = state.clone();
             if self.accepts(&mut state, part[next]) {
                 order.push(next);
-                self.find_longest_prefix_lengths(part, &state, order, longest);
+                longest = longest.max(self.longest_length(part, &state, order));
                 order.pop();
             }
         }
+        longest
     }
 
     /// Generates a linearizable history and then mutates it, which may make it illegal. Times come
@@ -170,92 +164,58 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
 
     /// Asserts that an explanation matches the results of a brute-force search.
     #[track_caller]
-    fn assert_explanation_is_correct(
+    fn assert_explanation_is_correct<M: Model<Input = I, Output = O>>(
         &self,
+        model: &M,
         explanation: &Explanation,
         history: &[Operation<I, O>],
     ) {
-        let mut all: Vec<_> = explanation
-            .parts
-            .iter()
-            .flat_map(|part| part.operations.clone())
-            .collect();
-        all.sort_unstable();
-        assert!(
-            all.into_iter().eq(0..history.len()),
-            "parts of {history:#?}"
-        );
-        for part in &explanation.parts {
-            let operations: Vec<_> = part
-                .operations
-                .iter()
-                .map(|&index| &history[index])
-                .collect();
-            assert!(
-                operations.is_sorted_by_key(|operation| operation.call),
-                "the order of calls"
-            );
-            let mut longest = vec![0; operations.len()];
-            self.find_longest_prefix_lengths(
-                &operations,
-                &self.initial_state,
-                &mut Vec::new(),
-                &mut longest,
-            );
-            let is_legal = longest.iter().all(|&length| length == operations.len());
-            assert_eq!(
-                part.result,
-                if is_legal {
-                    CheckResult::Ok
-                } else {
-                    CheckResult::Illegal
-                }
-            );
-            assert!(part.exact);
-            let first = |index| {
-                part.prefixes
-                    .iter()
-                    .find(|prefix| prefix.order.contains(index))
-            };
-            let found = part
-                .operations
-                .iter()
-                .map(|index| first(index).map_or(0, |prefix| prefix.order.len()));
-            assert!(
-                found.eq(longest),
-                "longest orders in {part:#?} of {history:#?}"
-            );
-            assert!(
-                part.prefixes
-                    .is_sorted_by_key(|prefix| Reverse(prefix.order.len())),
-                "{part:#?}"
-            );
-            let distinct: BTreeSet<_> = part.prefixes.iter().map(|prefix| &prefix.order).collect();
-            assert_eq!(distinct.len(), part.prefixes.len(), "{part:#?}");
-            for (number, prefix) in part.prefixes.iter().enumerate() {
-                self.assert_prefix_is_valid(part, prefix, &operations, number == 0);
+        let violations = &explanation.violations;
+        let mut illegal_count = 0;
+        for mut operations in model.partition(history) {
+            operations.sort_by_key(|operation| operation.call);
+            let longest = self.longest_length(&operations, &self.initial_state, &mut Vec::new());
+            if longest == operations.len() {
+                continue;
             }
+            illegal_count += 1;
+            let is_this_part = |violation: &&Violation| {
+                let listed = violation
+                    .operations
+                    .iter()
+                    .map(|&index| &raw const history[index]);
+                listed.eq(operations
+                    .iter()
+                    .map(|&operation| std::ptr::from_ref(operation)))
+            };
+            let violation = violations.iter().find(is_this_part).unwrap();
+            assert_eq!(
+                violation.order.len(),
+                longest,
+                "{violation:#?} of {history:#?}"
+            );
+            self.assert_violation_is_valid(violation, &operations);
         }
+        assert_eq!(violations.len(), illegal_count, "{history:#?}");
+        assert!(violations.is_sorted_by_key(|violation| history[violation.refused[0]].ret));
+        let expected = match illegal_count {
+            0 => CheckResult::Ok,
+            _ => CheckResult::Illegal,
+        };
+        assert_eq!(explanation.result, expected, "{history:#?}");
     }
 
-    /// Asserts that a prefix is a valid order, and that its `refused` list holds exactly the
-    /// candidates to come next, sorted by return time. If `is_longest` is set, also asserts that
-    /// the object rejects every one of those candidates.
-    fn assert_prefix_is_valid(
-        &self,
-        part: &PartExplanation,
-        prefix: &Prefix,
-        operations: &[&Operation<I, O>],
-        is_longest: bool,
-    ) {
+    /// Asserts that a violation's order is valid, that its `refused` list holds exactly the
+    /// candidates to come next, sorted by return time, and that the object rejects all of them.
+    fn assert_violation_is_valid(&self, part: &Violation, operations: &[&Operation<I, O>]) {
         let number = |index| {
             part.operations
                 .iter()
                 .position(|operation| operation == index)
                 .unwrap()
         };
-        let order: Vec<usize> = prefix.order.iter().map(number).collect();
-        let mut refused: Vec<usize> = prefix.refused.iter().map(number).collect();
+        let order: Vec<usize> = part.order.iter().map(number).collect();
+        let mut refused: Vec<usize> = part.refused.iter().map(number).collect();
         let mut state = self.initial_state.clone();
         for (length, &next) in order.iter().enumerate() {
             assert!(
@@ -275,7 +235,7 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
             .iter()
             .any(|&next| self.accepts(&mut state.clone(), operations[next]));
         assert!(
-            !is_longest || !can_continue,
+            !can_continue,
             "{order:?} of {operations:#?} can be extended"
         );
         refused.sort_unstable();
@@ -294,7 +254,7 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
         let mut differ_without_ties = 0;
         for seed in 0..RANDOM_HISTORY_COUNT {
             let rng = &mut StdRng::seed_from_u64(seed);
-            let mut history = self.random_history(rng);
+            let history = self.random_history(rng);
             let [is_legal, is_legal_without_ties] = [&history, &break_time_ties(rng, &history)]
                 .map(|history| {
                     let is_legal = self
@@ -312,18 +272,8 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
                 "seed {seed}: {history:#?}"
             );
             if seed < EXPLAINED_HISTORY_COUNT {
-                // Sort by call time, so that the operations are in the same order as their call
-                // events.
-                history.sort_by_key(|operation| operation.call);
-                let mut explanation = explain_operations(model, &history, GENEROUS_TIMEOUT);
-                self.assert_explanation_is_correct(&explanation, &history);
-                let events = to_events(&history);
-                convert_to_event_indexes(&mut explanation, &events);
-                assert_eq!(
-                    explain_events(model, &events, GENEROUS_TIMEOUT),
-                    explanation,
-                    "seed {seed}: {history:#?}"
-                );
+                let explanation = explain_operations(model, &history, GENEROUS_TIMEOUT);
+                self.assert_explanation_is_correct(model, &explanation, &history);
             }
             legal += u64::from(is_legal);
             differ_without_ties += u64::from(is_legal != is_legal_without_ties);
@@ -354,23 +304,6 @@ fn next_candidates<I, O>(part: &[&Operation<I, O>], order: &[usize]) -> Vec<usiz
             .all(|&other| part[other].ret >= part[*next].call)
     };
     remaining.iter().copied().filter(is_next).collect()
-}
-
-/// Replaces each operation index in `explanation` with the index of its call in `events`.
-fn convert_to_event_indexes<I, O>(explanation: &mut Explanation, events: &[Event<I, O>]) {
-    let calls: Vec<usize> = (0..events.len())
-        .filter(|&index| matches!(events[index], Event::Call { .. }))
-        .collect();
-    for part in &mut explanation.parts {
-        let mut lists = vec![&mut part.operations];
-        for prefix in &mut part.prefixes {
-            lists.push(&mut prefix.order);
-            lists.push(&mut prefix.refused);
-        }
-        for index in lists.into_iter().flatten() {
-            *index = calls[*index];
-        }
-    }
 }
 
 /// Returns the same operations with distinct times, breaking ties at random.

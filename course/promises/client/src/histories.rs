@@ -1,9 +1,9 @@
 //! linearizability.
 
 use linearizability::{
-    CasInput, CasModel, CasOutput, CheckResult, Event, Explanation, Kind, KvInput, KvModel, KvOp, KvOutput,
-    KvState, Model, Operation, PartExplanation, Prefix, RegisterInput, RegisterModel, check_events,
-    check_events_timeout, check_operations, check_operations_timeout, explain_events, explain_operations,
+    CheckResult, Event, Explanation, Kind, KvInput, KvModel, KvOp, KvOutput, KvState, Model, Operation,
+    Violation, check_events, check_events_timeout, check_operations, check_operations_timeout,
+    explain_operations,
 };
 use std::time::Duration;
 
@@ -82,10 +82,9 @@ pub fn main() {
     let state: KvState = KvModel.init();
     assert!(KvModel.step(&state, &wrong[3].input, &wrong[3].output).is_none());
 
-    let Explanation { result, parts } = explain_operations(&KvModel, &wrong, LIMIT);
-    let PartExplanation { result: of_part, operations, prefixes, exact } = &parts[0];
-    let Prefix { order, refused } = &prefixes[0];
-    assert_eq!((result, *of_part, operations.len(), *exact), (CheckResult::Illegal, result, 4, true));
+    let Explanation { result, violations } = explain_operations(&KvModel, &wrong, LIMIT);
+    let Violation { operations, order, refused } = &violations[0];
+    assert_eq!((result, operations.len()), (CheckResult::Illegal, 4));
     assert_eq!((order.len(), refused.len()), (3, 1));
 
     let sums = [Event::Call { id: 1, input: 2 }, Event::Call { id: 2, input: 3 }];
@@ -93,23 +92,5 @@ pub fn main() {
         [&sums[..], &[Event::Return { id: 1, output: 5 }, Event::Return { id: 2, output: 3 }]].concat();
     assert!(check_events(&Counter, &sums) && check_events(&Told, &sums));
     assert_eq!(check_events_timeout(&Told, &sums, LIMIT), CheckResult::Ok);
-    assert_ne!(explain_events(&Told, &sums, LIMIT).result, CheckResult::Unknown);
     assert_eq!((Told.describe(&1, &2), Counter.kind(&1, &2)), ("add(1) = 2".into(), Kind::Any));
-
-    let one = |input, output| Operation { input, call: 0, output, ret: 1 };
-    assert!(check_operations(
-        &RegisterModel,
-        &[one(RegisterInput::Write(7), 0), one(RegisterInput::Read, 7)]
-    ));
-    assert_eq!(RegisterModel.kind(&RegisterInput::Write(7), &0), Kind::Update);
-    let one = |input, output| Operation { input, call: 0, output, ret: 1 };
-    assert!(check_operations(
-        &CasModel,
-        &[
-            one(CasInput::Write(1), CasOutput::Written),
-            one(CasInput::CompareAndSet { expected: 1, new: 2 }, CasOutput::Set(true)),
-            one(CasInput::Read, CasOutput::Read(Some(2))),
-            one(CasInput::Write(3), CasOutput::Unknown),
-        ]
-    ));
 }

@@ -1,6 +1,7 @@
 //! Parses the Jepsen-style history files in Porcupine's test data.
 
-use linearizability::{CasInput, CasOutput, Event, KvInput, KvOp, KvOutput};
+use crate::cas::{CasInput, CasOutput};
+use linearizability::{Event, KvInput, KvOp, KvOutput};
 use std::collections::BTreeMap;
 
 /// Parses a history of operations on a compare-and-set register.

@@ -6,6 +6,8 @@
 //! - With `porcupine FOLDER`, compares the linearizability checker with Porcupine.
 #![forbid(unsafe_code)]
 
+#[path = "../../../../linearizability/examples/history/cas.rs"]
+mod cas;
 mod fixtures;
 mod go_workloads;
 mod jepsen_history;

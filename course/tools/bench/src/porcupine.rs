@@ -4,9 +4,10 @@
 //! Both checkers run on the histories from Porcupine's own benchmarks, and both must return the
 //! results that Porcupine's tests expect.
 
+use crate::cas::CasModel;
 use crate::jepsen_history::{parse_kv_history, parse_register_history};
 use anyhow::{Context, Result, ensure};
-use linearizability::{CasModel, CheckResult, Event, KvModel, Model, check_events_timeout};
+use linearizability::{CheckResult, Event, KvModel, Model, check_events_timeout};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
