@@ -45,6 +45,3 @@ pub fn test_returns_ok_2a() -> Result<(), String> {
 pub fn test_returns_an_error_2a() -> Result<(), String> {
     Err("no luck".to_string())
 }
-
-#[test]
-fn helpers_work() {}

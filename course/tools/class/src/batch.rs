@@ -4,7 +4,7 @@
 use crate::cli::Arguments;
 use crate::configuration::{Configuration, StoredSettings};
 use crate::grading::given_grades::{ClassRules, GivenGrades};
-use crate::grading::grades::{Grade, GradingScheme, Status};
+use crate::grading::grades::{Grade, GradingScheme, HANDOUT_REQUEST, Status};
 use crate::grading::inquiry::Inquiry;
 use crate::grading::question::format_questions;
 use crate::grading::review::Reviewer;
@@ -564,6 +564,10 @@ fn print_final_report(
         console.print_lines(&output.question_lines)?;
     }
 
+    ensure!(
+        grades.iter().all(|one| one.status != Status::NeedsHandout),
+        "The grades are incomplete. {HANDOUT_REQUEST}"
+    );
     let has_failed = |grade: &&Grade| grade.status == Status::GraderFailed;
     let failure_count = grades.iter().filter(has_failed).count();
     ensure!(

@@ -87,6 +87,9 @@ pub struct Arguments {
     /// Students had the minimal handout. This is the same as --minimal after `--`.
     #[arg(long)]
     pub minimal: bool,
+    /// Students had the full handout. This is the same as --full-handout after `--`.
+    #[arg(long)]
+    pub full_handout: bool,
     /// Reset a remembered setting, such as late-rule or hidden, to its default. Can be repeated.
     #[arg(long, value_name = "SETTING", value_parser = setting_names())]
     #[arg(hide_possible_values = true)]

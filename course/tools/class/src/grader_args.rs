@@ -16,8 +16,11 @@ const DEPENDENT_OPTIONS: [(&str, &str); 4] = [
     ("hidden", "hidden-feedback"),
 ];
 
-/// The options that set the same thing, so that either replaces the other.
-const ALTERNATIVE_OPTIONS: [&str; 2] = ["broken", "broken-of-full-marks"];
+/// The pairs of options that set the same thing, so that either replaces the other.
+const ALTERNATIVE_OPTIONS: [[&str; 2]; 2] = [
+    ["broken", "broken-of-full-marks"],
+    ["minimal", "full-handout"],
+];
 
 const SCORING_OPTIONS: &str = "part tests points extra all-extra hidden hidden-points broken \
                                broken-of-full-marks hunt hunt-points require-bonus solution-folder \
@@ -102,9 +105,11 @@ impl GraderArgs {
     /// Adds the `new` options, each of which replaces its earlier value.
     pub fn update(&mut self, new: &GraderArgs) {
         for GraderArg { name, .. } in &new.0 {
-            let is_alternative = |name: &str| ALTERNATIVE_OPTIONS.contains(&name);
-            let is_replaced =
-                |old: &str| old == name || is_alternative(old) && is_alternative(name);
+            let is_replaced = |old: &str| {
+                let mut pairs = ALTERNATIVE_OPTIONS.iter();
+                old == name
+                    || pairs.any(|pair| pair.contains(&old) && pair.contains(&name.as_str()))
+            };
             self.0.retain(|old| !is_replaced(&old.name));
         }
         self.0.extend_from_slice(&new.0);

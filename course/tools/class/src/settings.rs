@@ -39,11 +39,10 @@ impl Settings {
         for name in &arguments.forget {
             self.forget(name);
         }
-        self.grader.update(&GraderArgs::parse(&arguments.options)?);
-        if arguments.minimal {
-            self.grader
-                .update(&GraderArgs::parse(&["--minimal".into()])?);
-        }
+        let mut words = arguments.options.clone();
+        words.extend(arguments.minimal.then(|| "--minimal".into()));
+        words.extend(arguments.full_handout.then(|| "--full-handout".into()));
+        self.grader.update(&GraderArgs::parse(&words)?);
         if let Some(roster) = &arguments.roster {
             self.roster = Some(path::absolute(roster)?);
         }

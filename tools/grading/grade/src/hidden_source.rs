@@ -15,6 +15,8 @@ pub(crate) struct Item {
     pub(crate) pub_offset: Option<usize>,
     /// The positions in the file of each `#[test]` or `#[test(simulated)]`.
     pub(crate) test_attributes: Vec<Range<usize>>,
+    /// Whether it has any attribute that makes a test, including `#[tokio::test]` and `cfg_attr`.
+    pub(crate) is_test: bool,
     pub(crate) is_simulated: bool,
     pub(crate) is_ignored: bool,
     /// Whether any attribute has the word `ignore`, as a `cfg_attr` can.
@@ -82,6 +84,9 @@ impl Item {
         if is_simulated || text == "test" {
             self.test_attributes.push(range);
         }
+        let path = text.split('(').next().unwrap_or_default();
+        self.is_test |= path.rsplit("::").next() == Some("test")
+            || path == "cfg_attr" && text.ends_with(",test)");
         self.is_simulated |= is_simulated;
         self.mentions_ignore |= text.contains("ignore");
         self.is_ignored |= text == "ignore" || text.starts_with("ignore=");

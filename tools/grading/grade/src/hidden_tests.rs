@@ -1,8 +1,8 @@
 //! The instructor's own tests (`--hidden`), which students never receive.
 //!
 //! They are the functions called `test_NAME_PART` in the `.rs` files of one folder, except those
-//! with `#[ignore]`. Each file becomes a module of the lab's test binary, so it can use the same
-//! helpers as the lab's tests.
+//! with `#[ignore]`. Any other `#[test]` is an error. Each file becomes a module of the lab's test
+//! binary, so it can use the same helpers as the lab's tests.
 //!
 //! Code that is still being written for a later part must not stop the grading of this one. So the
 //! tests for other parts are disabled, and a file without a test for this part is left out if the
@@ -96,22 +96,14 @@ impl HiddenTests {
             .canonicalize()
             .context("cannot find this folder")?;
         let mut modules = Vec::new();
-        for entry in fs::read_dir(&folder).context("cannot read this folder")? {
-            let file_name = entry?.file_name().to_string_lossy().into_owned();
-            if let Some(name) = file_name.strip_suffix(".rs")
-                && !name.starts_with('.')
-            {
-                let bytes = fs::read(folder.join(&file_name)).context(file_name.clone())?;
-                modules.push(TestModule::new(name, &bytes));
-            }
-        }
+        read_modules(&folder, "", &mut modules)?;
         modules.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(HiddenTests { folder, modules })
     }
 
     /// Returns the name and the text of each source file.
     pub fn files(&self) -> impl Iterator<Item = (String, &str)> {
-        let modules = self.modules.iter();
+        let modules = self.modules.iter().filter(|one| is_module_name(&one.name));
         modules.map(|module| (format!("{}.rs", module.name), module.source.as_str()))
     }
 
@@ -228,9 +220,8 @@ impl HiddenTests {
     /// Returns the source code of `module`, in which only the tests for `part` are still tests.
     /// Every line keeps its number.
     ///
-    /// Any other test, such as the unit test of a helper, may not compile or may have an attribute
-    /// that the lab's `#[test]` rejects. It becomes an ordinary function if other code may call it,
-    /// and is left out otherwise.
+    /// An ignored test, or one for another part, may not compile yet. It becomes an ordinary
+    /// function if other code may call it, and is left out otherwise.
     fn source_for(&self, module: &TestModule, part: LabPart) -> String {
         let mut edits = Vec::new();
         for item in &module.items {
@@ -281,39 +272,66 @@ impl HiddenTests {
     }
 }
 
+/// Reads the source files in `folder` and its subfolders. `prefix` starts each module's name.
+fn read_modules(folder: &Path, prefix: &str, modules: &mut Vec<TestModule>) -> Result<()> {
+    for entry in fs::read_dir(folder).context("cannot read this folder")? {
+        let entry = entry?;
+        let file_name = entry.file_name().to_string_lossy().into_owned();
+        if file_name.starts_with('.') {
+            continue;
+        }
+        let path = format!("{prefix}{file_name}");
+        if entry.file_type()?.is_dir() {
+            read_modules(&entry.path(), &format!("{path}/"), modules)?;
+        } else if let Some((name, "rs" | "RS")) = path.rsplit_once('.') {
+            let source = fs::read_to_string(entry.path()).context(path.clone())?;
+            modules.push(TestModule::new(name, source));
+        }
+    }
+    Ok(())
+}
+
 impl TestModule {
-    fn new(name: &str, bytes: &[u8]) -> TestModule {
+    fn new(name: &str, source: String) -> TestModule {
         let mut module = TestModule {
             name: name.to_string(),
-            source: String::from_utf8_lossy(bytes).into_owned(),
+            source,
             items: Vec::new(),
             tests: &[],
             error: None,
         };
-        if let Err(error) = module.find_tests(bytes) {
+        if let Err(error) = module.find_tests() {
             module.error = Some(format!("{error:#}"));
         }
         module
     }
 
-    /// Fills in the items and the tests of the file that contains `bytes`.
-    fn find_tests(&mut self, bytes: &[u8]) -> Result<()> {
+    /// Fills in the items and the tests.
+    fn find_tests(&mut self) -> Result<()> {
+        self.items = find_items(&self.source)
+            .context("it has a syntax error, such as an unclosed bracket or string")?;
+        ensure!(
+            !self.name.contains('/'),
+            "move it out of its subfolder, or its tests cannot be graded"
+        );
         ensure!(
             is_module_name(&self.name),
             "its name must start with a letter, and have only letters, digits and underscores"
         );
-        let source = std::str::from_utf8(bytes).context("cannot read it as UTF-8")?;
-        let items = find_items(source)
-            .context("it has a syntax error, such as an unclosed bracket or string")?;
         let mut tests: Vec<GradedTest> = Vec::new();
-        for item in items.iter().filter(|item| !item.is_ignored) {
-            let Some(function) = item
-                .function
-                .as_ref()
-                .filter(|name| name.starts_with("test_"))
-            else {
+        for item in self.items.iter().filter(|item| !item.is_ignored) {
+            let function = item.function.as_deref();
+            if !item.is_test && !function.is_some_and(|name| name.starts_with("test_")) {
                 continue;
-            };
+            }
+            let function = function.context(
+                "a macro supplies the function of a #[test]. Write #[test] directly on each test.",
+            )?;
+            ensure!(
+                function.starts_with("test_"),
+                "the #[test] {function} would not be graded. Name it like `test_two_leaders_2a`, \
+                 or add #[ignore]."
+            );
             ensure!(
                 item.pub_offset.is_some(),
                 "write `pub fn {function}`, so that the grader can call it"
@@ -327,7 +345,6 @@ impl TestModule {
             );
             tests.push(test);
         }
-        self.items = items;
         self.tests = tests.leak();
         Ok(())
     }
@@ -338,11 +355,20 @@ impl TestModule {
         if self.error.is_none() {
             return self.tests.iter().any(|test| part.includes(test.part));
         }
+        let is_for_part =
+            |name: &str| split_test_name(name).is_none_or(|(_, own)| part.includes(own));
+        let mut marked = self
+            .items
+            .iter()
+            .filter(|item| item.is_test && !item.is_ignored);
         let words = self
             .source
             .split(|c: char| !c.is_alphanumeric() && c != '_');
-        let mut functions = words.filter(|word| word.starts_with("test_"));
-        functions.any(|name| split_test_name(name).is_none_or(|(_, own)| part.includes(own)))
+        let mut named = words.filter(|word| word.starts_with("test_")).peekable();
+        // A file with a syntax error has no items, so only its text shows a misnamed test.
+        (named.peek().is_none() && self.source.contains("#[test"))
+            || named.any(is_for_part)
+            || marked.any(|item| item.function.as_deref().is_none_or(is_for_part))
     }
 }
 
@@ -394,7 +420,7 @@ mod tests {
     fn read(files: &[(&str, &str)]) -> Result<HiddenTests> {
         let folder = tempfile::tempdir()?;
         for (name, source) in files {
-            fs::write(folder.path().join(name), source)?;
+            write_atomically(&folder.path().join(name), source)?;
         }
         HiddenTests::read(folder.path().to_str().unwrap())
     }
@@ -428,6 +454,30 @@ mod tests {
             ("a.rs", "pub fn test_basic_3a() {}", "has that name"),
             ("a.rs", "pub fn test_a_2a() {", "syntax error"),
             ("a b.rs", "pub fn test_a_2a() {}", "a b.rs: its name must"),
+            (
+                "a.rs",
+                "#[test] pub fn a_2a() {}",
+                "a_2a would not be graded",
+            ),
+            (
+                "a.RS",
+                "mod m { #[test] fn a() {} }",
+                "a would not be graded",
+            ),
+            ("a.rs", "#[tokio::test] async fn a() {}", "not be graded"),
+            ("a.rs", "#[cfg_attr(unix, test)] fn a() {}", "not be graded"),
+            (
+                "a.rs",
+                "pub fn test_a_3a() {} #[test] fn b() {}",
+                "not be graded",
+            ),
+            ("a.rs", "#[test] fn a_2a() {", "syntax error"),
+            (
+                "a.rs",
+                "macro_rules! m { ($n:ident) => { #[test] fn $n() {} } }",
+                "a macro",
+            ),
+            ("more/a.rs", "#[test] pub fn test_a_2a() {}", "subfolder"),
             (
                 "a.rs",
                 "pub fn test_a_2a() {} pub fn test_b_3a() {}",
@@ -488,8 +538,10 @@ mod tests {
     #[test]
     fn a_test_that_is_not_graded_is_compiled_only_if_it_may_be_called() {
         let source = "\u{feff}// é, alone\r\n#[test] pub fn test_a_2a() { called() }\r\n\
-                      #[test]\r\nfn called() {} mod unit { #[test] #[should_panic] fn alone() {} }";
+                      #[test]\r\n#[ignore] fn called() {} \
+                      mod m { #[test] #[ignore] fn alone() {} }";
         let hidden = read(&[("a.rs", source)]).unwrap();
+        hidden.validate(LabPart::Lab2A, Path::new(".")).unwrap();
         let expected = source
             .replace("#[test]\r", "#[allow(unused)]\r")
             .replace("#[test] #", "#[cfg(any())] #");

@@ -7,7 +7,7 @@
 mod execute;
 
 use crate::build::{Builder, SubmissionBinaries};
-use crate::console::{ensure_output_was_written, print_error, print_line, print_text, wrap};
+use crate::console::{ensure_output_was_written, print_error, print_line, print_text};
 use crate::cpu_contention::ContentionMonitor;
 use crate::hidden_tests::is_hidden_test;
 use crate::hunt_stage;
@@ -27,7 +27,7 @@ use crate::submission::describe_other_copies;
 use crate::work_dir::WorkDir;
 use anyhow::{Context, Result, anyhow};
 use execute::TestRunners;
-use handin::{Solution, handout, provided_raft};
+use handin::{Solution, handout};
 use lab::GradedTest;
 use parking_lot::Mutex;
 use signal_hook::iterator::Signals;
@@ -50,7 +50,11 @@ const MIN_TIME_TO_START_SIMULATION: Duration = Duration::from_secs(1);
 /// The explanation for a hunt that was skipped for lack of time.
 const OUT_OF_TIME_MESSAGE: &str = "time ran out";
 
-/// Introduces a finding that would cost all points without `--minimal`.
+/// The last line of the output if the score depends on which handout the students had.
+pub const HANDOUT_QUESTION: &str = "Which handout did the class have? Add --minimal or \
+                                    --full-handout (make: MINIMAL=1 or MINIMAL=0).";
+
+/// Introduces a finding that would cost all points with the full handout.
 const REVIEW_HEADING: &str =
     "The code is flagged for review, but loses no points. The full handout's rules forbid this.";
 
@@ -184,11 +188,13 @@ impl GradingJob {
                 return Ok(());
             }
         };
-        // The build also finds any violation in the source, which has already been reported.
-        if let Some(violation) = &binaries.excused_violation
-            && solution.violations().next().is_none()
-        {
-            self.request_review(&violation.single_line_text());
+        let in_source = solution.violations().next().map(|one| one.to_string());
+        let in_build = binaries.excused_violation.as_ref();
+        if let Some(violation) = in_source.or(in_build.map(Reason::single_line_text)) {
+            if !self.options.is_minimal() {
+                self.ask_for_handout_and_exit(&violation);
+            }
+            self.request_review(&violation);
         }
         for warning in sandbox::missing_protections() {
             print_line(&format!("warning: {warning}"));
@@ -262,18 +268,11 @@ impl GradingJob {
         let part = self.options.part;
         let workspace = &self.options.workspace;
         if let Some(message) = starter::detect_handed_out_code(&solution, part, workspace) {
-            if !self.options.is_minimal() || message != provided_raft::NO_POINTS_MESSAGE {
-                self.reject_submission(message.into());
-                return Ok(None);
-            }
-            self.request_review("raft.rs is the Raft that is provided for Lab 3.");
+            self.reject_submission(message.into());
+            return Ok(None);
         }
         let first_violation = solution.violations().next();
-        if let Some(violation) = first_violation {
-            if self.options.is_minimal() {
-                self.request_review(&violation.to_string());
-                return Ok(Some(solution));
-            }
+        if let Some(violation) = first_violation.filter(|_| self.options.is_full_handout()) {
             let reason = Reason {
                 output: format!("{violation}\nThe submission was not compiled."),
                 ..Reason::from(violation)
@@ -303,9 +302,18 @@ impl GradingJob {
     fn request_review(&self, finding: &str) {
         let finding = replace_control_chars(finding);
         print_text(&quote_output(&format!("{REVIEW_HEADING}\n{finding}")));
-        let mut scoreboard = self.scoreboard.lock();
-        let note = scoreboard.review_note.get_or_insert(REVIEW_HEADING.into());
-        *note += &format!("\n{finding}");
+        let notes = &mut self.scoreboard.lock().result.review_notes;
+        notes.push(format!("{REVIEW_HEADING} {finding}"));
+    }
+
+    /// Exits without a score, because only the full handout has the rule that `violation` breaks.
+    fn ask_for_handout_and_exit(&self, violation: &str) -> ! {
+        let _exit_lock = stdout().lock();
+        print_text(&quote_output(violation));
+        print_line("There is no score yet, because only the full handout has this rule.");
+        self.work_dir.remove_if_temporary();
+        print_error(HANDOUT_QUESTION);
+        std::process::exit(1);
     }
 
     /// Records that the submission does not compile or contains forbidden code, so no test will
@@ -321,13 +329,6 @@ impl GradingJob {
     /// Prints why the submission cannot be tested, and records that as its result.
     fn reject_submission(&self, reason: Reason) {
         print_text(&(quote_output(&reason.output) + "\n"));
-        // Students do not have the folder with the starter code.
-        if self.options.is_started_by_hand()
-            && self.options.workspace.join(starter::STARTER_DIR).exists()
-            && let Some(note) = reason.suggest_minimal()
-        {
-            print_line(&wrap(&format!("note: {note}")));
-        }
         let mut scoreboard = self.scoreboard.lock();
         scoreboard.result.build = Some(reason);
         if self.options.hunt_duration().is_some() {
@@ -392,8 +393,11 @@ impl GradingJob {
         if let Some(finding) = &search_result.finding {
             print_line(&format!("FAILED: {summary}"));
             print_text(&quote_failure(&finding.failure.to_string()));
-            print_text(&reproduce::hunt_failure_instructions(part, finding));
-            bug = Some(Reason::from_failure(&finding.failure));
+            let instructions = reproduce::hunt_failure_instructions(part, finding);
+            print_text(&instructions);
+            let mut reason = Reason::from_failure(&finding.failure);
+            reason.output += &format!("\n{instructions}");
+            bug = Some(reason);
         } else {
             print_line(&summary);
             if let Some(finding) = hunt_stage::run_audit(&run_trial, &search) {
@@ -471,15 +475,14 @@ impl GradingJob {
         {
             self.exit_without_score(&anyhow!("cannot write {}: {error}", path.display()));
         }
-        let scores = table::format_score_table(&result);
-        let full_marks = table::describe_full_marks(&result, &self.options);
-        print_text(&format!("\n{scores}{}\n", full_marks.unwrap_or_default()));
-        // The JSON is for Autolab and for scripts, which never read from a terminal.
-        if !stdout().is_terminal() {
-            print_line(
-                "The two lines below repeat these results as JSON, for Autolab and scripts.",
-            );
-            print_text(&(result.to_autolab_json(other_copies_note) + "\n"));
+        let feedback = table::format_feedback(&result, &self.options);
+        print_text(&format!("\n{feedback}"));
+        if self.options.is_part_of_class() {
+            print_text(&(result.to_details_json() + "\n"));
+        }
+        // The JSON is for Autolab and for staff's scripts, which never read from a terminal.
+        if !stdout().is_terminal() && !self.options.is_preview() {
+            print_text(&(result.to_scores_json() + "\n"));
         }
         if let Err(error) = ensure_output_was_written() {
             self.exit_without_score(&error);
@@ -548,6 +551,5 @@ fn initial_scoreboard(
             hunt,
             ..GradingResult::default()
         },
-        review_note: None,
     }
 }

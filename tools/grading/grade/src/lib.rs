@@ -47,11 +47,14 @@ pub mod workspace;
 pub use cli::{CLASS_RUN_ENV_VAR, main};
 pub use hidden_check::check_hidden_tests_compile;
 pub use hidden_tests::{HiddenFeedback, HiddenTests, is_hidden_test};
+pub use job::HANDOUT_QUESTION;
 pub use lab;
 pub use late_policy::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, parse_percentage};
 pub use options::{
     Clock, ExtraTestPolicy, HUNT_STAGE, Options, forwarded_args, parse_positive_number,
 };
+pub use report::reproduce::list_repeat_commands;
+pub use report::table::{describe_extra_credit, remove_score_table, remove_total};
 pub use results::{GradingResult, REVIEW_MARKER, Reason, TestScore};
 pub use rubric::Rubric;
 pub use sanitize::{escape_html, replace_control_chars};

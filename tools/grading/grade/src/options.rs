@@ -1,7 +1,7 @@
 //! The grading options that `grade handin` and `grade prepare` share, and their validation.
 
 use crate::hidden_tests::{HiddenFeedback, HiddenTests};
-use crate::release::find_release;
+use crate::release::{find_release, is_handout};
 use crate::results::round_points;
 use crate::rubric::Rubric;
 use crate::scoring_policy::{ScoringPolicy, TestPolicy};
@@ -33,6 +33,9 @@ const MACHINE_SPECIFIC_OPTIONS: [&str; 6] = [
     "hidden",
     "no_sandbox",
 ];
+
+/// The sources of the minimal handout, which only an instructor's clone has.
+const MINIMAL_HANDOUT_DIR: &str = "course/minimal";
 
 /// The name by which `--skip` refers to the hunt.
 pub const HUNT_STAGE: &str = "hunt";
@@ -125,9 +128,13 @@ pub struct Options {
     #[arg(long)]
     require_failover: bool,
     /// Students had the minimal handout. Skip the final check, and only flag a submission for
-    /// review if it breaks the rules for submissions or is the provided Raft.
+    /// review if it breaks the rules for submissions.
     #[arg(long)]
     minimal: bool,
+    /// Students had the full handout, so code that breaks its rules for submissions earns nothing.
+    /// With neither this nor --minimal, such code gets no score.
+    #[arg(long, conflicts_with = "minimal")]
+    full_handout: bool,
     /// If a submission has several workspaces, grade the one in this folder first. Default: the one
     /// with the student's work, or else the one that is named after the lab.
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
@@ -355,6 +362,16 @@ impl Options {
         self.release.is_none()
     }
 
+    /// Returns whether `grade folder` started the grader.
+    pub(crate) fn is_part_of_class(&self) -> bool {
+        self.rubric.is_some()
+    }
+
+    /// Returns whether a student started the grader, to preview a score.
+    pub(crate) fn is_preview(&self) -> bool {
+        self.is_started_by_hand() && is_handout(&self.workspace)
+    }
+
     /// Returns the rule that chooses among several workspaces in a submission.
     pub fn workspace_rule(&self) -> WorkspaceRule {
         WorkspaceRule {
@@ -377,6 +394,16 @@ impl Options {
     /// Returns whether the students had the minimal handout.
     pub fn is_minimal(&self) -> bool {
         self.minimal
+    }
+
+    /// Returns whether the students are known to have had the full handout.
+    ///
+    /// Only an instructor's clone serves both handouts. A student's workspace is the full one, and
+    /// an autograder gets `--minimal` when it is built. The minimal handout has no part 2D.
+    pub fn is_full_handout(&self) -> bool {
+        let could_be_minimal =
+            self.workspace.join(MINIMAL_HANDOUT_DIR).exists() && self.lab_part() != LabPart::Lab2D;
+        self.full_handout || !(self.minimal || could_be_minimal)
     }
 
     pub(crate) fn requires_failover(&self) -> bool {
@@ -637,10 +664,16 @@ impl Options {
             "the minimal handout has no tests for 2D. Leave out MINIMAL=1 or --minimal, or assign \
              3B instead."
         );
-        ensure!(
-            !self.minimal || !self.require_failover,
-            "--require-failover needs the full handout, whose tests have that check. Leave it out."
-        );
+        for (option, is_given) in [
+            ("--require-failover", self.require_failover),
+            ("--extra", self.extra.is_some()),
+            ("--hunt", self.hunt.is_some()),
+        ] {
+            ensure!(
+                !(self.minimal && is_given),
+                "{option} needs the full handout. Students with the minimal one cannot run it."
+            );
+        }
         Ok(())
     }
 
@@ -815,6 +848,8 @@ mod tests {
             ("--part 2A --extra gate", "--extra:"),
             ("--part 2B --hunt 60", "--hunt:"),
             ("--part 2A --cost", "--cost:"),
+            ("--minimal --extra 1", "--extra needs the full handout"),
+            ("--minimal --hunt 60", "--hunt needs the full handout"),
             ("--hunt 9999", "--hunt 9999:"),
             ("--hunt 60 --first-seed 0", "--first-seed 0:"),
             ("--hunt 60 --hunt-points 999", "--hunt-points 999:"),
@@ -887,6 +922,20 @@ mod tests {
                 .map(|(test, points)| points * options.build_failure_credit(test));
             assert_eq!(earned.sum::<f64>(), expected_points, "{args}");
         }
+    }
+
+    #[test]
+    fn only_an_instructors_clone_leaves_the_handout_open() {
+        let workspace = tempfile::tempdir().unwrap();
+        let is_full = |args: &str| {
+            let mut options = parse_test_command_line(args);
+            options.workspace = workspace.path().into();
+            options.is_full_handout()
+        };
+        let cases = ["", "--minimal", "--full-handout", "--part 2D"];
+        assert_eq!(cases.map(is_full), [true, false, true, true]);
+        std::fs::create_dir_all(workspace.path().join(MINIMAL_HANDOUT_DIR)).unwrap();
+        assert_eq!(cases.map(is_full), [false, false, true, true]);
     }
 
     #[test]

@@ -19,6 +19,11 @@ pub fn find_release(workspace: &Path) -> String {
     }
 }
 
+/// Returns whether `workspace` is a student's unpacked handout.
+pub fn is_handout(workspace: &Path) -> bool {
+    workspace.join(RELEASE_FILE).exists()
+}
+
 fn describe_commit(workspace: &Path) -> Option<String> {
     // Git would otherwise describe any repository that contains the workspace.
     if !workspace.join(".git").exists() {

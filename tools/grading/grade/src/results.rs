@@ -1,11 +1,11 @@
 //! The result of grading one submission.
 //!
-//! The score table, Autolab's feedback, Gradescope's results file and the class report are all
-//! rendered from a [`GradingResult`]. Autolab's feedback doubles as the storage format, because
-//! `grade folder` saves each grader's output and parses it again later.
+//! The score table, Autolab's scores, Gradescope's results file and the class report are all
+//! rendered from a [`GradingResult`]. `grade folder` saves each grader's output, and later parses
+//! the two lines of JSON that end it.
 
-mod autolab_parser;
-mod autolab_writer;
+mod json_parser;
+mod json_writer;
 
 use crate::sanitize::{summarize_failure, summarize_line, truncate_failure};
 use harness::{Failure, PassedLine};
@@ -22,8 +22,7 @@ pub const REVIEW_MARKER: &str = "look at how the servers communicate";
 /// Everything that the grader found out about one submission.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GradingResult {
-    /// A description of the submitted files, such as "the four files". It labels the build stage
-    /// in Autolab's feedback.
+    /// A description of the submitted files, such as "the four files".
     pub files: String,
     /// Why the submission was rejected or failed to build, or `None` if the tests ran.
     pub build: Option<Reason>,
@@ -34,6 +33,8 @@ pub struct GradingResult {
     /// The inefficiencies that the `--cost` option found in the submission, each described in one
     /// sentence.
     pub wastes: Vec<String>,
+    /// Why the staff should read the submission. These notes do not affect the score.
+    pub review_notes: Vec<String>,
 }
 
 impl GradingResult {
@@ -118,7 +119,7 @@ pub(crate) struct PassedRun {
 /// An explanation of why a test or a build failed, or a note about a test that passed.
 ///
 /// Only `rule`, `line` and `look` are serialized. The `text` goes in the `hint` or `remark` field
-/// of Autolab's feedback.
+/// of the stored JSON.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Reason {
@@ -136,7 +137,7 @@ pub struct Reason {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<String>,
     /// Whether an instructor should review the code by hand. This flag is set if the servers do
-    /// not seem to replicate through RPCs, or if `--minimal` has excused a broken rule.
+    /// not seem to replicate through RPCs.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub look: bool,
 }
@@ -147,15 +148,15 @@ impl Reason {
         self.text.replace(".\n", "\n").replace('\n', ". ")
     }
 
-    /// If the reason is a broken rule for submissions, returns a note that tells the staff about
-    /// `--minimal`.
-    pub fn suggest_minimal(&self) -> Option<&'static str> {
-        let note = "a broken rule for submissions cost all points. If your students had the \
-                    minimal handout, grade with --minimal, or MINIMAL=1 for make";
-        self.rule
-            .as_deref()
-            .is_some_and(rules::is_rule)
-            .then_some(note)
+    /// Returns whether the reason is a broken rule for submissions.
+    pub fn is_broken_rule(&self) -> bool {
+        self.rule.as_deref().is_some_and(rules::is_rule)
+    }
+
+    /// Returns the submission's review note, if this message of `test` asks for a review.
+    pub(crate) fn to_review_note(&self, test: &str) -> Option<String> {
+        self.look
+            .then(|| format!("{test}: {}", self.single_line_text()))
     }
 
     /// Returns a reason with this message that asks an instructor to review the code by hand.

@@ -13,8 +13,6 @@ pub struct Scoreboard {
     /// The grading result that is being assembled. Its `tests` field stays empty until
     /// [`Scoreboard::into_result`] fills it in.
     pub result: GradingResult,
-    /// A request to review the whole submission, which does not affect its score.
-    pub review_note: Option<String>,
 }
 
 impl Scoreboard {
@@ -34,20 +32,11 @@ impl Scoreboard {
             tests: self.tests.iter().map(TestProgress::policy).collect(),
             hunt_penalty: Some(hunt_penalty),
         };
-        let mut tests = Vec::from_iter(self.tests.iter().map(TestProgress::outcome));
-        // Results are stored for each test, so one test carries the note, if possible a passed one.
-        let carrier = tests.iter_mut().min_by_key(|test| !test.has_passed);
-        if let Some((test, note)) = carrier.zip(self.review_note)
-            && self.result.build.is_none()
-        {
-            let reason = test.reason.get_or_insert_default();
-            reason.text = format!("{}\n{note}", reason.text).trim().to_string();
-            reason.look = true;
-        }
-        policy.score(GradingResult {
-            tests,
-            ..self.result
-        })
+        let mut result = self.result;
+        result.tests = self.tests.iter().map(TestProgress::outcome).collect();
+        let request = self.tests.iter().find_map(TestProgress::review_note);
+        result.review_notes.extend(request);
+        policy.score(result)
     }
 }
 
@@ -148,6 +137,16 @@ impl TestProgress {
             reason: self.reason(),
             ..TestScore::default()
         }
+    }
+
+    /// Returns the first request for a review that any run of the test made.
+    fn review_note(&self) -> Option<String> {
+        let results = self.runs.iter().chain(&self.confirmation);
+        let mut reasons = results.flat_map(|result| match result {
+            Ok(pass) => pass.notes.as_slice(),
+            Err(reason) => std::slice::from_ref(reason),
+        });
+        reasons.find_map(|reason| reason.to_review_note(self.test.problem))
     }
 
     fn passed_runs(&self) -> usize {

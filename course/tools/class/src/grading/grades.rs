@@ -10,11 +10,15 @@ use crate::model::lateness::{LatePolicy, Lateness};
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
 use grade::lab::Lab;
-use grade::{GradingResult, Options, Reason};
+use grade::{GradingResult, Options, Reason, describe_extra_credit};
 
 /// The name that stands in for a test's name in a list of failures, if the submission failed to
 /// build.
 pub const BUILD_STAGE: &str = "the build";
+
+/// What the instructor must do about a grade with [`Status::NeedsHandout`].
+pub const HANDOUT_REQUEST: &str =
+    "Which handout did the class have? Run again with --minimal or --full-handout.";
 
 /// How points become a grade.
 pub struct GradingScheme {
@@ -24,6 +28,10 @@ pub struct GradingScheme {
     pub test_names: Vec<&'static str>,
     /// The points for a perfect score without extra credit.
     pub full_marks: f64,
+    /// The sentence that tells students about extra credit, if there is any.
+    extra_credit_note: Option<String>,
+    /// Whether the students are known to have had the full handout.
+    pub is_full_handout: bool,
     /// The factor that converts points to the grade book's scale.
     scale: f64,
     /// The highest grade that the grade book accepts.
@@ -60,6 +68,8 @@ impl GradingScheme {
             points_with_extra_credit,
             test_names: tests.iter().map(|(test, _)| test.problem).collect(),
             full_marks,
+            extra_credit_note: describe_extra_credit(options).filter(|_| settings.out_of.is_none()),
+            is_full_handout: options.is_full_handout(),
             scale,
             max_accepted_grade,
             new_column_maximum: chosen_maximum.unwrap_or(full_marks),
@@ -141,6 +151,8 @@ pub enum Status {
     NeedsCorrection,
     /// The grader stopped without a score, which is not the student's fault.
     GraderFailed,
+    /// The code breaks a rule of the full handout, and the class's handout is unknown.
+    NeedsHandout,
 }
 
 /// One student's grade, and how it came about.
@@ -162,6 +174,8 @@ pub struct Grade {
     pub overridden_points: Option<f64>,
     /// What the instructor may want to know, although it withholds nothing.
     pub notes: Vec<String>,
+    /// Why an instructor should read the submission.
+    pub review_notes: Vec<String>,
 }
 
 impl Grade {
@@ -180,6 +194,9 @@ impl Grade {
             test_results: results.and_then(|results| results.scores.clone()),
             ..Grade::default()
         };
+        if let Some(results) = &grade.test_results {
+            grade.review_notes = results.review_notes.clone();
+        }
         let mut notes = Vec::new();
         grade.status = if record.excused_by.is_some() {
             notes.push("excused".to_string());
@@ -197,6 +214,9 @@ impl Grade {
             }
         } else if grade.test_results.is_some() {
             Status::Graded
+        } else if failure.is_some_and(TestResults::needs_handout) {
+            notes.push("it breaks a rule that only the full handout has".to_string());
+            Status::NeedsHandout
         } else if let Some(failure) = failure {
             let last_line = failure.text.lines().next_back();
             notes.push(
@@ -261,6 +281,8 @@ impl Grade {
                 "Tests: {points} of {} points",
                 scheme.points_with_extra_credit
             ));
+            self.calculation_steps
+                .extend(scheme.extra_credit_note.clone());
             let lateness = attempt.late_finding.lateness;
             if policy.has_late_penalty && matches!(lateness, Lateness::Days(1..)) {
                 let percent = round(policy.penalty_percent(lateness));
@@ -317,44 +339,35 @@ impl Grade {
 
     /// Returns the failed build or the failed tests.
     pub fn failures(&self) -> Vec<GraderMessage<'_>> {
-        let build = self.test_results.iter().filter_map(|results| {
-            Some(GraderMessage {
-                stage: BUILD_STAGE,
-                reason: results.build.as_ref()?,
-            })
+        let build = self.build_failure().map(|reason| GraderMessage {
+            stage: BUILD_STAGE,
+            reason,
         });
-        build.chain(self.test_messages(false)).collect()
-    }
-
-    /// Returns the reason why an instructor should read the submission by hand, if there is one.
-    /// Either the submission did not build, or the grader has flagged it.
-    pub fn review_request(&self) -> Option<String> {
-        let mut findings = self.test_messages(true).chain(self.failures());
-        let finding = findings.find(|one| one.reason.look || one.stage == BUILD_STAGE)?;
-        Some(match self.suggest_minimal() {
-            Some(note) => format!("{} Note: {note}.", finding.describe()),
-            None => finding.describe(),
-        })
-    }
-
-    /// Returns a note about `--minimal`, if the submission was rejected for breaking a rule.
-    pub fn suggest_minimal(&self) -> Option<&'static str> {
-        self.test_results
-            .as_ref()?
-            .build
-            .as_ref()?
-            .suggest_minimal()
-    }
-
-    fn test_messages(&self, has_passed: bool) -> impl Iterator<Item = GraderMessage<'_>> {
         let tests = self.test_results.iter().flat_map(|results| &results.tests);
-        let tests = tests.filter(move |test| test.has_passed == has_passed);
-        tests.filter_map(|test| {
+        let failed = tests.filter(|test| !test.has_passed).filter_map(|test| {
             Some(GraderMessage {
                 stage: &test.name,
                 reason: test.reason.as_ref()?,
             })
-        })
+        });
+        build.into_iter().chain(failed).collect()
+    }
+
+    /// Returns why the submission was rejected or did not compile.
+    pub fn build_failure(&self) -> Option<&Reason> {
+        self.test_results.as_ref()?.build.as_ref()
+    }
+
+    /// Returns the reason for any lost points, followed by the review notes.
+    pub fn reason_with_review_notes(&self) -> String {
+        let mut parts = vec![self.reason.clone()];
+        parts.extend(
+            self.review_notes
+                .iter()
+                .map(|note| format!("needs review: {note}")),
+        );
+        parts.retain(|part| !part.is_empty());
+        parts.join("; ")
     }
 
     fn summarize_failures(&self) -> Option<String> {

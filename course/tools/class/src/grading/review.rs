@@ -59,7 +59,7 @@ impl Reviewer<'_> {
         if let (Status::NeedsCorrection, Some(doubt)) = (computed.status, &record.doubt) {
             return Err(doubt.clone().into());
         }
-        if let (Status::Pending | Status::GraderFailed, Some(attempt)) =
+        if let (Status::Pending | Status::GraderFailed | Status::NeedsHandout, Some(attempt)) =
             (computed.status, record.attempt_to_test())
         {
             return Err(Obstacle::Untested(Box::new(attempt.clone())));

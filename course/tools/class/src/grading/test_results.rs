@@ -1,7 +1,10 @@
 //! Combines the grader's runs on one solution into its test results, under the current policy.
 
 use anyhow::Result;
-use grade::{GradingResult, HUNT_STAGE, HiddenFeedback, Options, ScoringPolicy, is_hidden_test};
+use grade::{
+    GradingResult, HANDOUT_QUESTION, HUNT_STAGE, HiddenFeedback, Options, ScoringPolicy,
+    is_hidden_test, list_repeat_commands, remove_score_table, remove_total,
+};
 use serde::{Deserialize, Serialize};
 
 /// A part of the testing that has an outcome of its own: one test, or the hunt.
@@ -79,13 +82,18 @@ pub struct TestResults {
 }
 
 impl TestResults {
-    /// Returns the results in the `output` of a single run.
-    pub fn from_output(output: String) -> TestResults {
+    /// Returns the results of a run that gave no scores. The last line of `text` says why.
+    pub fn from_failure(text: String) -> TestResults {
         TestResults {
-            scores: GradingResult::parse(&output),
-            text: output,
+            text,
+            scores: None,
             versions: Vec::new(),
         }
+    }
+
+    /// Returns whether there are no scores because they depend on the class's handout.
+    pub fn needs_handout(&self) -> bool {
+        self.text.lines().next_back() == Some(HANDOUT_QUESTION)
     }
 }
 
@@ -93,7 +101,7 @@ impl TestResults {
 pub struct TestPlan {
     pub stages: Vec<Stage>,
     pub policy: ScoringPolicy,
-    shows_hidden_output: bool,
+    options: Options,
 }
 
 impl TestPlan {
@@ -101,8 +109,21 @@ impl TestPlan {
         Ok(TestPlan {
             stages: Stage::list(options)?,
             policy: options.scoring_policy()?,
-            shows_hidden_output: options.hidden_feedback() == HiddenFeedback::Full,
+            options: options.clone(),
         })
+    }
+
+    /// Returns the results in the `output` of a single run. Their text has no total, because the
+    /// calculation of the grade follows it.
+    pub fn read_output(&self, output: &str) -> TestResults {
+        let Some(scores) = GradingResult::parse(output) else {
+            return TestResults::from_failure(output.to_string());
+        };
+        TestResults {
+            text: remove_total(output) + &list_repeat_commands(&scores, &self.options),
+            scores: Some(scores),
+            versions: Vec::new(),
+        }
     }
 
     /// Returns the stages for the next run on a solution that has had these `runs`. The list is
@@ -135,7 +156,7 @@ impl TestPlan {
         if runs.len() == 1 && is_complete && first.policy == self.policy && !self.is_secret(first) {
             return Some(TestResults {
                 versions: vec![first.version.clone()],
-                ..TestResults::from_output(first.output.clone())
+                ..self.read_output(&first.output)
             });
         }
 
@@ -144,6 +165,11 @@ impl TestPlan {
         let mut versions = Vec::new();
         for (index, run) in runs.iter().enumerate() {
             let result = GradingResult::parse(&run.output)?;
+            for note in &result.review_notes {
+                if !outcomes.review_notes.contains(note) {
+                    outcomes.review_notes.push(note.clone());
+                }
+            }
             let mut is_used = false;
             if index == 0 && result.build.is_some() {
                 outcomes.build = result.build.clone();
@@ -166,13 +192,13 @@ impl TestPlan {
             if is_used {
                 versions.push(run.version.clone());
                 if !self.is_secret(run) {
-                    text += &format!("{}\n\n", run.output.trim_end());
+                    text += &format!("{}\n\n", remove_score_table(&run.output).trim_end());
                 }
             }
         }
         let scores = self.policy.score(outcomes);
         Some(TestResults {
-            text: text + &list_points(&scores),
+            text: text + &list_points(&scores) + &list_repeat_commands(&scores, &self.options),
             scores: Some(scores),
             versions,
         })
@@ -180,7 +206,7 @@ impl TestPlan {
 
     /// Removes the output from the `failure` of a run of hidden tests, unless students may see it.
     pub fn withhold_hidden_output(&self, mut failure: TestResults) -> TestResults {
-        if !self.shows_hidden_output {
+        if !self.shows_hidden_output() && !failure.needs_handout() {
             failure.text = "the grader failed on the hidden tests. To see why, run `grade handin` \
                             on this submission with --hidden-feedback full."
                 .to_string();
@@ -190,12 +216,16 @@ impl TestPlan {
 
     /// Returns whether students must not see the output of `run`.
     fn is_secret(&self, run: &TestRun) -> bool {
-        !self.shows_hidden_output && run.stages.iter().any(|stage| stage.is_hidden)
+        !self.shows_hidden_output() && run.stages.iter().any(|stage| stage.is_hidden)
+    }
+
+    fn shows_hidden_output(&self) -> bool {
+        self.options.hidden_feedback() == HiddenFeedback::Full
     }
 }
 
 fn list_points(scores: &GradingResult) -> String {
-    let mut text = "These points count, instead of any that are shown above:\n".to_string();
+    let mut text = format!("{:<33} {:<7} {:>6}\n", "test", "result", "points");
     for test in &scores.tests {
         let outcome = match &scores.build {
             Some(_) => "not run",

@@ -70,15 +70,15 @@ impl StoredTestResults {
         stages: &[Stage],
         output: String,
     ) -> Result<Option<TestResults>> {
-        let mut results = TestResults::from_output(output);
+        let mut results = self.plan.read_output(&output);
         if let Some((solution, scores)) = solution.zip(results.scores.as_ref()) {
             // The stored runs show that the solution built, so this failure is not the student's.
             if scores.build.is_some() && !self.read_runs(solution).is_empty() {
                 let text = "it built for its stored results, but not for the added tests. To test \
                             it afresh, use --again.";
-                return Ok(Some(TestResults::from_output(text.to_string())));
+                return Ok(Some(TestResults::from_failure(text.to_string())));
             }
-            self.add_run(solution, stages, results.text)?;
+            self.add_run(solution, stages, output)?;
             return Ok(None);
         }
         if stages.iter().any(|stage| stage.is_hidden) {

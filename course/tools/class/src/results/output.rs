@@ -48,7 +48,8 @@ impl OutputWriter<'_> {
     pub fn grade(&self, student: usize) -> Grade {
         let results = self.test_results[student].as_ref();
         let record = &self.ledger.records[student];
-        self.reviewer
+        let mut grade = self
+            .reviewer
             .review(self.ledger, record, results)
             .unwrap_or_else(|_| {
                 let mut grade = Grade::compute(record, results, self.scheme);
@@ -57,7 +58,14 @@ impl OutputWriter<'_> {
                     grade.withhold();
                 }
                 grade
-            })
+            });
+        // The grader has already rejected an unchanged copy, which does change the grade.
+        if grade.test_results.is_some() && grade.build_failure().is_none() {
+            grade
+                .review_notes
+                .extend(self.resemblances[student].clone());
+        }
+        grade
     }
 
     /// Returns the part of a student's feedback that is about the tests.
@@ -108,7 +116,6 @@ impl OutputWriter<'_> {
             grades: &grades,
             ledger: self.ledger,
             solutions: self.solutions,
-            resemblances: &self.resemblances,
             releases: self.describe_releases(),
             scheme: self.scheme,
             import_instructions: self.describe_import_file(),

@@ -2,7 +2,7 @@
 //! and the students who need attention.
 
 use crate::grading::failure_summary::{FailureCause, find_diagnosis};
-use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, Status, round};
+use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, HANDOUT_REQUEST, Status, round};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
 use crate::ledger::records::Ledger;
 use crate::ledger::view::to_terminal_lines;
@@ -11,7 +11,7 @@ use crate::results::folder::feedback_file_name;
 use crate::tables::reader::Row;
 use crate::tables::writer::to_aligned_text;
 use anyhow::Result;
-use grade::escape_html;
+use grade::{Reason, escape_html};
 use handin::Solution;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::cmp::Reverse;
@@ -38,8 +38,6 @@ pub struct ReportInput<'a> {
     pub grades: &'a [Grade],
     pub ledger: &'a Ledger,
     pub solutions: &'a [Option<Solution>],
-    /// For each student, a note if the solution resembles the provided Raft.
-    pub resemblances: &'a [Option<String>],
     /// The names of the releases that made the test results.
     pub releases: String,
     pub scheme: &'a GradingScheme,
@@ -100,7 +98,7 @@ impl Report {
             open_questions(input.question_lines),
             ignored_edits_section(input),
             notes_section(input),
-            needs_review_section(grades, input.resemblances),
+            needs_review_section(grades),
             overview_section(input, &summary),
             score_distribution(&points, scheme),
             common_failures(grades),
@@ -415,22 +413,15 @@ fn grade_table(grades: &[Grade], scheme: &GradingScheme) -> Section {
     }
 }
 
-fn needs_review_section(grades: &[Grade], resemblances: &[Option<String>]) -> Section {
+fn needs_review_section(grades: &[Grade]) -> Section {
     let mut rows = Vec::new();
-    for (grade, resemblance) in grades.iter().zip(resemblances) {
-        let grader_error = (grade.status == Status::GraderFailed).then(|| grade.reason.clone());
-        // The grader has already rejected an unchanged copy, which does change the grade.
-        let was_built = grade
-            .test_results
-            .as_ref()
-            .is_some_and(|one| one.build.is_none());
-        let resemblance = resemblance.clone().filter(|_| was_built);
-        for reason in grade
-            .review_request()
-            .or(grader_error)
-            .into_iter()
-            .chain(resemblance)
-        {
+    for grade in grades {
+        let obstacle = match grade.status {
+            Status::GraderFailed => Some(grade.reason.clone()),
+            Status::NeedsHandout => Some(format!("{}. {HANDOUT_REQUEST}", grade.reason)),
+            _ => grade.build_failure().map(Reason::single_line_text),
+        };
+        for reason in obstacle.into_iter().chain(grade.review_notes.clone()) {
             rows.push(vec![
                 Cell::StudentLink(grade.student.clone()),
                 Cell::Text(reason),

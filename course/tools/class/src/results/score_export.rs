@@ -26,17 +26,17 @@ const LINE_HEIGHT: usize = 15;
 /// The height of one character in a vertical header, in typographic points.
 const VERTICAL_CHAR_HEIGHT: usize = 7;
 
-enum Cell<'a> {
-    Text(&'a str),
+enum Cell {
+    Text(String),
     Points(f64),
     Empty,
 }
 
 /// The contents of `scores.csv` and `scores.xlsx`. Each row has a student's name, total points,
-/// points for each test, and the reason for any lost points.
+/// points for each test, and the reason for any lost points or for a review.
 struct ScoreTable<'a> {
     header: Vec<&'a str>,
-    rows: Vec<Vec<Cell<'a>>>,
+    rows: Vec<Vec<Cell>>,
 }
 
 impl ScoreTable<'_> {
@@ -49,12 +49,12 @@ impl ScoreTable<'_> {
         let mut rows = Vec::new();
         for grade in grades {
             let total = grade.points.map_or(Cell::Empty, Cell::Points);
-            let mut row = vec![Cell::Text(&grade.student), total];
+            let mut row = vec![Cell::Text(grade.student.clone()), total];
             match grade.test_scores() {
                 Some(scores) => row.extend(scores.iter().map(|(_, score)| Cell::Points(*score))),
                 None => row.extend(tests.iter().map(|_| Cell::Empty)),
             }
-            row.push(Cell::Text(&grade.reason));
+            row.push(Cell::Text(grade.reason_with_review_notes()));
             rows.push(row);
         }
         ScoreTable { header, rows }
@@ -65,7 +65,7 @@ impl ScoreTable<'_> {
 /// read that as part of the first column's name.
 pub fn to_csv(grades: &[Grade]) -> String {
     let table = ScoreTable::new(grades);
-    let format_cell = |cell: &Cell<'_>| match cell {
+    let format_cell = |cell: &Cell| match cell {
         Cell::Text(text) => format!("\"{}\"", escape_formula(text).replace('"', "\"\"")),
         Cell::Points(points) => points.to_string(),
         Cell::Empty => String::new(),
@@ -100,7 +100,8 @@ pub fn to_workbook(grades: &[Grade], title: &str) -> Result<Vec<u8>> {
                 Cell::Empty => {}
             }
         }
-        let line_count = 1 + grade.reason.chars().count() / REASON_CHARS_PER_LINE;
+        let line_count =
+            1 + grade.reason_with_review_notes().chars().count() / REASON_CHARS_PER_LINE;
         sheet.set_row_height(row, (LINE_HEIGHT * line_count) as f64)?;
     }
     set_up_printing(sheet, title)?;

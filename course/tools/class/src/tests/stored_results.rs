@@ -64,7 +64,11 @@ fn new_points_are_applied_without_testing_again() {
         "--part 2A --points 7,1 --broken 50 --memory 1000",
     );
     assert_eq!(class.points(), ["7", "4", "0"]);
-    assert_contains(&class.read_result("anna.txt"), "These points count");
+    let feedback = class.read_result("anna.txt");
+    assert_contains(
+        &feedback,
+        "01 initial election               pass         7\n",
+    );
     assert_eq!(grader_runs(&class).len(), 3);
     grade(&class, "--retest", "--part 2A --memory 1000");
     assert_eq!(grader_runs(&class).len(), 6, "the limit is new");
@@ -247,4 +251,74 @@ fn another_first_seed_lasts_for_one_run() {
 
     grade(&class, "--forget first-seed", "--first-seed 6");
     assert_contains(&grade(&class, "", ""), "No settings changed");
+}
+
+#[test]
+fn feedback_has_one_total_no_json_and_a_command_for_each_failed_test() {
+    let class = TestClass::new("");
+    submit_outcomes(&class, "anna", &[]);
+    let [first, second] = [0, 1].map(|index| Part::Lab2A.tests()[index].problem);
+    let tests = json!({"Tests": {first: {"passed": true}, second: {"hint": "no leader"}}});
+    let scores = json!({"scores": {first: 5, second: 0}});
+    class.write(
+        "anna.log",
+        format!("log\n5 of 10 points\n{tests}\n{scores}\n"),
+    );
+    for (points, total) in [("5,5", "5 of 10"), ("7,1", "7 of 8")] {
+        grade(&class, "", &format!("--part 2A --points {points}"));
+        let text = class.read_result("anna.txt");
+        let totals = Vec::from_iter(
+            text.lines()
+                .filter(|line| line.contains(" of ") && line.ends_with(" points")),
+        );
+        assert_eq!(totals, [format!("Tests: {total} points")], "{text}");
+        assert!(
+            !text.contains('{') && !text.contains("test_initial"),
+            "{text}"
+        );
+        assert_contains(&text, " --exact test_re_election_2a\n");
+    }
+}
+
+#[test]
+fn a_review_note_reaches_the_scores_whichever_tests_count() {
+    let [first, second] = [0, 1].map(|index| Part::Lab2A.tests()[index].problem);
+    let passed = json!({"passed": true});
+    let flagged = json!({"passed": true, "remark": "a static", "look": true});
+    let current = json!({"Tests": {first: passed, second: passed}, "Review": ["a static"]});
+    let earlier = json!({"Tests": {first: flagged, second: passed}});
+    for details in [current, earlier] {
+        let class = class_with_passing_student();
+        let scores = json!({"scores": {first: 5, second: 5}});
+        class.write("anna.log", format!("{details}\n{scores}\n"));
+        for args in ["--part 2A", "--tests re_election"] {
+            grade(&class, "", args);
+            let reason = class.rows("scores.csv")[0].last().unwrap().clone();
+            assert!(reason.starts_with("needs review: "), "{reason}");
+            assert!(reason.ends_with("a static"), "{reason}");
+        }
+    }
+}
+
+#[test]
+fn a_broken_rule_gives_no_grade_until_the_handout_is_known() {
+    let class = class_with_passing_student();
+    class.write("question", format!("{}\n", grade::HANDOUT_QUESTION));
+    let script = "case \"$*\" in *--minimal*) points=7 ;; *--full-handout*) points=0 ;; \
+                  *) cat \"$class/question\"; exit 1 ;; esac";
+    class.submit_script("ben/raft.rs", script);
+    let error = class.run(&[]).unwrap_err();
+    assert_contains(&error, "Run again with --minimal or --full-handout.");
+    assert_eq!(class.points(), ["10", ""]);
+
+    class.run_expecting_points(&["--full-handout"], &["10", "0"]);
+    assert_eq!(
+        grader_runs(&class).len(),
+        1,
+        "the other results still apply"
+    );
+    class.run_expecting_points(&["--again", "ben"], &["10", "0"]);
+    class.run_expecting_points(&["--minimal"], &["10", "7"]);
+    let error = class.run(&["--minimal", "--full-handout"]).unwrap_err();
+    assert_contains(&error, "cannot be used with");
 }

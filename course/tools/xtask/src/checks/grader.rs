@@ -25,6 +25,9 @@ pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
         .arg(&results_path)
         .arg(format!("--first-seed={}", context.settings.first_seed))
         .args(options);
+    if !options.iter().any(|option| option == "--minimal") {
+        command = command.arg("--full-handout");
+    }
     let expected = solution.points.as_ref().context("Points is missing")?;
     if let Points::AsInCargoTest = expected {
         let output = context.run(command.args(["--time=simulated", "--seeds=1"]))?;

@@ -45,7 +45,7 @@ pub struct SubmissionBinaries {
     pub hunt: Option<PathBuf>,
     /// The binary that measures efficiency, if `--cost` was given.
     pub cost: Option<PathBuf>,
-    /// The forbidden code that the build revealed, if `--minimal` allows it.
+    /// The forbidden code that the build revealed, unless the full handout's rules apply.
     pub excused_violation: Option<Reason>,
 }
 
@@ -203,7 +203,9 @@ impl Builder<'_> {
         };
         let excused_violation = match finding {
             Ok(None) => None,
-            Ok(Some(reason)) | Err(BuildFailure::Source(reason)) if self.options.is_minimal() => {
+            Ok(Some(reason)) | Err(BuildFailure::Source(reason))
+                if !self.options.is_full_handout() =>
+            {
                 Some(reason)
             }
             Ok(Some(violation)) => return Ok(BuildOutcome::ForbiddenCode(violation)),

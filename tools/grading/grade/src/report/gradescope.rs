@@ -2,6 +2,7 @@
 //! grader's other output.
 
 use super::gradescope_metadata::Metadata;
+use super::reproduce::find_repeat_command;
 use super::table::{format_score_table, format_score_table_without_total};
 use crate::hidden_tests::{HiddenFeedback, is_hidden_problem};
 use crate::late_policy::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, parse_percentage};
@@ -87,7 +88,10 @@ pub fn write_results_file(
         delays_hidden_results: options.hidden_feedback() == HiddenFeedback::AfterDueDate,
         other_copies_note: other_copies_note.map(String::from),
     };
-    Ok(fs::write(path, format_results_json(result, &presentation))?)
+    Ok(fs::write(
+        path,
+        format_results_json(result, options, &presentation),
+    )?)
 }
 
 /// Returns how many Gradescope points one of the lab's points is worth.
@@ -110,7 +114,11 @@ fn gradescope_points_per_lab_point(
 }
 
 /// Returns the contents of `results.json`.
-pub(super) fn format_results_json(result: &GradingResult, presentation: &Presentation) -> String {
+pub(super) fn format_results_json(
+    result: &GradingResult,
+    options: &Options,
+    presentation: &Presentation,
+) -> String {
     let scale = presentation.scale;
     let is_delayed = |name: &str| presentation.delays_hidden_results && is_hidden_problem(name);
     let scaled = |points: f64| points_to_json((points * scale * 100.0).round() / 100.0);
@@ -122,11 +130,14 @@ pub(super) fn format_results_json(result: &GradingResult, presentation: &Present
         let Some(score) = test.score else {
             continue;
         };
-        let output = match &test.reason {
+        let mut output = match &test.reason {
             Some(note) if test.has_passed => note.single_line_text(),
             Some(failure) => truncate_output(&failure.output),
             None => String::new(),
         };
+        if let Some(command) = find_repeat_command(test, options) {
+            output += &format!("\n\nTo repeat this test, run:\n  {command}");
+        }
         tests.push(json!({
             "name": test.name,
             "score": scaled(score),
@@ -137,10 +148,11 @@ pub(super) fn format_results_json(result: &GradingResult, presentation: &Present
         }));
     }
     if let Some(hunt) = result.completed_hunt() {
+        let bug = hunt.bug.as_ref().map_or("", |bug| &bug.output);
         tests.push(json!({
             "name": "hunt",
             "status": status(hunt.bug.is_none()),
-            "output": hunt.summary,
+            "output": format!("{}\n{bug}", hunt.summary).trim_end(),
             "visibility": "visible",
         }));
     }
@@ -152,6 +164,10 @@ pub(super) fn format_results_json(result: &GradingResult, presentation: &Present
             shown.tests.retain(|test| !is_delayed(&test.name));
             format_score_table_without_total(&shown)
                 + "The hidden tests and the total are shown after the due date.\n"
+        }
+        // Gradescope shows the score itself, and a second total would contradict it.
+        None if scale != 1.0 || presentation.late_penalty.is_some() => {
+            format_score_table_without_total(result)
         }
         None => format_score_table(result),
     };

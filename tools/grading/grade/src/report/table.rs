@@ -1,8 +1,12 @@
 //! Formats the score table that ends the grader's human-readable output.
 
+use super::reproduce::list_repeat_commands;
 use crate::console::wrap;
 use crate::options::Options;
 use crate::results::{GradingResult, HuntResult, TestScore, points_to_json, round_points};
+
+/// The start of a line about the submission's efficiency.
+const COST_PREFIX: &str = "cost (not graded): ";
 
 /// One line of the score table.
 #[derive(Default)]
@@ -91,8 +95,8 @@ pub fn format_score_table_without_total(result: &GradingResult) -> String {
     if let Some(hunt) = &result.hunt {
         text += &TableRow::from_hunt(hunt).render();
     }
-    for inefficiency in &result.wastes {
-        text += &format!("cost (not graded): {inefficiency}\n");
+    for note in &result.review_notes {
+        text += &format!("needs review: {note}\n");
     }
     if let Some(gate) = result.tests.iter().find(|test| is_failed_gate(test)) {
         text += &format!(
@@ -100,18 +104,6 @@ pub fn format_score_table_without_total(result: &GradingResult) -> String {
             gate.name
         );
     }
-    wrap(&text)
-}
-
-/// Returns a table with a row for each test and for the hunt, followed by the total score.
-pub fn format_score_table(result: &GradingResult) -> String {
-    let mut text = format_score_table_without_total(result);
-    // Scripts parse this line.
-    text += &format!(
-        "{} of {} points\n",
-        points_to_json(result.total_points()),
-        points_to_json(result.max_points())
-    );
     if let Some(hunt) = &result.hunt
         && hunt.taken > 0.0
     {
@@ -121,27 +113,68 @@ pub fn format_score_table(result: &GradingResult) -> String {
             points_to_json(hunt.taken)
         );
     }
-    text
+    for inefficiency in &result.wastes {
+        text += &format!("{COST_PREFIX}{inefficiency}\n");
+    }
+    wrap(&text)
 }
 
-/// Returns a line that says which points of the total are extra credit, if any can be.
-pub fn describe_full_marks(result: &GradingResult, options: &Options) -> Option<String> {
+/// Returns a table with a row for each test and for the hunt, followed by the total score.
+pub fn format_score_table(result: &GradingResult) -> String {
+    // Scripts parse the last line.
+    format!(
+        "{}{} of {} points\n",
+        format_score_table_without_total(result),
+        points_to_json(result.total_points()),
+        points_to_json(result.max_points())
+    )
+}
+
+/// Returns the score table, the total, and the commands that repeat the failed tests.
+pub fn format_feedback(result: &GradingResult, options: &Options) -> String {
+    let mut text = format_score_table(result);
+    if let Some(sentence) = describe_extra_credit(options) {
+        text += &format!("{sentence}\n");
+    }
+    text + &list_repeat_commands(result, options)
+}
+
+/// Returns a sentence that says how many of the tests' points are extra credit, if any are.
+pub fn describe_extra_credit(options: &Options) -> Option<String> {
     let full_marks = options.max_regular_points().ok()?;
-    let extra_credit = round_points(result.max_points() - full_marks);
-    let mut tests = options.selected_tests().ok()?;
-    tests.retain(|(test, _)| options.counts_toward_full_marks(test));
-    let is_regular = |score: &&TestScore| tests.iter().any(|(test, _)| test.problem == score.name);
-    let regular = result.tests.iter().filter(is_regular);
-    let earned: f64 = regular.filter_map(|test| test.score).sum();
+    let tests = options.selected_tests().ok()?;
+    let max_points: f64 = tests.iter().map(|(_, points)| points).sum();
+    let extra_credit = round_points(max_points - full_marks);
     (extra_credit > 0.0).then(|| {
         format!(
-            "Full marks are {} points. You earned {} of them, plus {} of {} for extra credit.\n",
+            "Full marks are {} points. The other {} are extra credit.",
             points_to_json(full_marks),
-            points_to_json(earned),
-            points_to_json(result.total_points() - earned),
             points_to_json(extra_credit)
         )
     })
+}
+
+/// Returns a grader's `output`, which any release may have written, without the total and the
+/// lines after it. A submission cannot imitate the total, because its own output is quoted.
+pub fn remove_total(output: &str) -> String {
+    let is_total = |line: &str| match line.split(' ').collect::<Vec<_>>()[..] {
+        [points, "of", _, "points"] => points.parse::<f64>().is_ok(),
+        _ => false,
+    };
+    let lines = output.split_inclusive('\n');
+    let lines = lines.take_while(|line| !is_total(line.trim_end()) && !line.starts_with("{\""));
+    lines.collect()
+}
+
+/// Like [`remove_total`], but also removes the table with the points of each test. The costs,
+/// which end the table, stay.
+pub fn remove_score_table(output: &str) -> String {
+    let output = remove_total(output);
+    let Some((progress, table)) = output.rsplit_once(&TableRow::header().render()) else {
+        return output;
+    };
+    let costs = table.find(COST_PREFIX).map_or("", |start| &table[start..]);
+    format!("{progress}{costs}")
 }
 
 fn is_failed_gate(test: &TestScore) -> bool {

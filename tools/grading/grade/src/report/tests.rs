@@ -2,7 +2,7 @@
 
 use super::gradescope::{LatePenalty, Presentation, format_results_json};
 use super::reproduce::{failed_seed_instructions, hunt_failure_instructions};
-use super::table::format_score_table;
+use super::table::{format_feedback, format_score_table, remove_score_table, remove_total};
 use crate::hunt_stage::summarize_search;
 use crate::options::parse_test_command_line;
 use crate::results::{GradingResult, HuntResult, PassedRun, Reason};
@@ -34,7 +34,6 @@ fn sample_scoreboard() -> Scoreboard {
     passed.build_failure_credit = 0.5;
     failed.build_failure_credit = 0.5;
     Scoreboard {
-        review_note: None,
         tests: vec![passed, failed],
         result: GradingResult {
             files: "the four files".to_string(),
@@ -96,17 +95,15 @@ fn undecided_gate_test() -> TestProgress {
     }
 }
 
-fn autolab_scores_line(result: &GradingResult) -> String {
-    result
-        .to_autolab_json(None)
-        .lines()
-        .last()
-        .unwrap()
-        .to_string()
+fn parse_back(result: &GradingResult) -> GradingResult {
+    let details = result.to_details_json();
+    let scores = result.to_scores_json();
+    GradingResult::parse(&format!("other output\n{details}\n{scores}\n")).unwrap()
 }
 
-fn autolab_feedback(result: &GradingResult) -> Value {
-    serde_json::from_str(result.to_autolab_json(None).lines().next().unwrap()).unwrap()
+fn to_gradescope(result: &GradingResult, presentation: &Presentation) -> Value {
+    let options = parse_test_command_line("");
+    serde_json::from_str(&format_results_json(result, &options, presentation)).unwrap()
 }
 
 fn gradescope_results(result: &GradingResult, scale: f64) -> Value {
@@ -116,7 +113,7 @@ fn gradescope_results(result: &GradingResult, scale: f64) -> Value {
         delays_hidden_results: false,
         other_copies_note: None,
     };
-    serde_json::from_str(&format_results_json(result, &presentation)).unwrap()
+    to_gradescope(result, &presentation)
 }
 
 #[test]
@@ -132,7 +129,7 @@ fn gradescope_deducts_for_lateness_and_can_delay_hidden_results() {
         delays_hidden_results: true,
         other_copies_note: None,
     };
-    let json: Value = serde_json::from_str(&format_results_json(&result, &presentation)).unwrap();
+    let json = to_gradescope(&result, &presentation);
     assert_eq!(json["score"].as_f64(), Some(result.total_points()));
     assert_eq!(json["tests"][0]["visibility"], "after_due_date");
     assert_eq!(json["tests"][1]["visibility"], "visible");
@@ -147,7 +144,7 @@ fn gradescope_deducts_for_lateness_and_can_delay_hidden_results() {
 
 #[test]
 fn autolab_can_parse_the_scores_line() {
-    let line = autolab_scores_line(&sample_result());
+    let line = sample_result().to_scores_json();
     assert_eq!(
         line,
         r#"{"scores":{"01 one client":5,"10 restarts one client":0}}"#
@@ -161,30 +158,61 @@ fn autolab_can_parse_the_scores_line() {
 #[test]
 fn a_build_failure_earns_the_configured_credit() {
     assert_eq!(
-        autolab_scores_line(&build_failure_result()),
+        build_failure_result().to_scores_json(),
         r#"{"scores":{"01 one client":2.5,"10 restarts one client":1.25}}"#
     );
 }
 
 #[test]
-fn autolab_feedback_has_stages_and_hints() {
-    let feedback = autolab_feedback(&sample_result());
-    for stage in feedback["stages"].as_array().unwrap() {
-        assert!(feedback[stage.as_str().unwrap()].is_object(), "{stage}");
+fn feedback_has_one_total_and_a_command_for_each_failed_test() {
+    let run = "cargo test -p kvraft --test test_test -- --exact test_persist_one_client_3a";
+    let simulated = "simulated with seed 7: it hung";
+    for (args, failure, settings) in [
+        ("", "it hung", "LAB_GRADED=1 "),
+        ("", simulated, "LAB_GRADED=1 LAB_SIM=1 LAB_SEED=7 "),
+        ("--require-failover", "it hung", "LAB_GRADED=failover "),
+        ("--minimal", simulated, ""),
+    ] {
+        let mut result = sample_result();
+        result.tests[1].reason = Some(failure.into());
+        let text = format_feedback(&result, &parse_test_command_line(args));
+        let ending = format!(
+            "\n5 of 7.5 points\nFull marks are 45 points. The other 15 are extra credit.\n\n\
+             To repeat a failed test, run its command in your copy of the lab:\n  {settings}{run}\n"
+        );
+        assert!(text.ends_with(&ending), "{text}");
     }
-    assert_eq!(feedback["Build"]["the four files"]["passed"], true);
-    assert_eq!(feedback["Tests"]["01 one client"]["passed"], true);
-    assert_eq!(
-        feedback["Tests"]["10 restarts one client"]["hint"],
-        "it: \"hung\"\u{fffd}[2J"
-    );
+}
 
-    let feedback = autolab_feedback(&build_failure_result());
-    assert_eq!(feedback["Build"]["the four files"]["hint"], "no");
+#[test]
+fn the_total_and_the_table_can_be_removed_from_an_output() {
+    let mut result = sample_result();
+    result.wastes = vec!["too many RPCs".to_string()];
+    let progress = "    | 9 of 9 points\n";
+    let output = progress.to_string() + &format_feedback(&result, &parse_test_command_line(""));
+    let (before_total, _) = output.split_once("5 of 7.5 points").unwrap();
+    assert_eq!(remove_total(&output), before_total);
     assert_eq!(
-        feedback["Tests"]["10 restarts one client"],
-        json!({ "passed": false })
+        remove_score_table(&output),
+        format!("{progress}cost (not graded): too many RPCs\n")
     );
+}
+
+#[test]
+fn a_review_note_belongs_to_the_submission_whichever_run_asked_for_it() {
+    let mut scoreboard = sample_scoreboard();
+    scoreboard.result.review_notes = vec!["it has a static".to_string()];
+    let flagged = PassedRun {
+        stats: None,
+        notes: vec![Reason::needing_review("no RPCs")],
+    };
+    scoreboard.tests[1].runs.insert(0, Ok(flagged));
+    scoreboard.tests[1].required_passes = 2;
+    let result = scoreboard.into_result(HUNT_PENALTY_POINTS);
+    let notes = ["it has a static", "10 restarts one client: no RPCs"];
+    assert_eq!(parse_back(&result).review_notes, notes);
+    let output = gradescope_results(&result, 1.0)["output"].to_string();
+    assert!(output.contains(notes[0]), "{output}");
 }
 
 #[test]
@@ -207,7 +235,7 @@ fn a_gate_test_has_no_score_and_zeroes_the_total_if_it_fails() {
         let result = scoreboard.into_result(HUNT_PENALTY_POINTS);
         let scores = json!({ "01 one client": first_score, "10 restarts one client": 0 });
         assert_eq!(
-            autolab_scores_line(&result),
+            result.to_scores_json(),
             json!({ "scores": scores }).to_string()
         );
         let table = format_score_table(&result);
@@ -233,7 +261,8 @@ fn gradescope_shows_the_output_of_failed_tests() {
     assert_eq!(failed["status"], "failed");
     assert_eq!(
         failed["output"],
-        "Test: one (3A) ...\nit: \"hung\"\u{fffd}[2J"
+        "Test: one (3A) ...\nit: \"hung\"\u{fffd}[2J\n\nTo repeat this test, run:\n  LAB_GRADED=1 \
+         cargo test -p kvraft --test test_test -- --exact test_persist_one_client_3a"
     );
 }
 
@@ -242,6 +271,7 @@ fn gradescope_points_are_scaled_and_rounded() {
     let results = gradescope_results(&sample_result(), 100.0 / 45.0);
     assert_eq!(results["score"], 11.11);
     assert_eq!(results["tests"][0]["max_score"], 11.11);
+    assert!(!results["output"].to_string().contains(" of 7.5 points"));
 }
 
 #[test]
@@ -264,23 +294,16 @@ test                              result seconds     RPCs operations points
 hunt                              FAIL       2.0                         -2
     run 8 failed after 2.0 s
     Election Safety: two leaders
-3 of 7.5 points
 The hunt found a bug, so 2 points were deducted from the last tests that earned any.
+3 of 7.5 points
 ";
     assert_eq!(format_score_table(&result), expected_table);
     assert_eq!(
-        autolab_scores_line(&result),
+        result.to_scores_json(),
         r#"{"scores":{"01 one client":3,"10 restarts one client":0}}"#
     );
-    let feedback = autolab_feedback(&result);
-    assert_eq!(
-        feedback["stages"],
-        json!(["Notes", "Build", "Tests", "Hunt"])
-    );
-    assert_eq!(
-        feedback["Hunt"]["hunt"],
-        json!({ "passed": false, "hint": "Election Safety: two leaders" })
-    );
+    let bug = parse_back(&result).hunt.unwrap().bug.unwrap();
+    assert_eq!(bug.text, "Election Safety: two leaders");
     let results = gradescope_results(&result, 1.0);
     assert_eq!(results["tests"][2]["status"], "failed");
 
@@ -307,7 +330,7 @@ fn the_table_does_not_repeat_a_build_failure() {
 }
 
 #[test]
-fn autolab_output_can_be_parsed_back() {
+fn the_json_can_be_parsed_back() {
     let reason = Reason {
         rule: Some("A server votes once in a term.".to_string()),
         ..Reason::needing_review("it hung\nWhy: it voted twice")
@@ -315,11 +338,7 @@ fn autolab_output_can_be_parsed_back() {
     let mut scoreboard = scoreboard_with_hunt(7, 2, Some(sample_hunt_failure()));
     scoreboard.tests[1].runs = vec![Err(reason.clone())];
     scoreboard.tests.push(undecided_gate_test());
-    let json = scoreboard
-        .into_result(HUNT_PENALTY_POINTS)
-        .to_autolab_json(None);
-
-    let parsed = GradingResult::parse(&format!("other output\n{json}\n")).unwrap();
+    let parsed = parse_back(&scoreboard.into_result(HUNT_PENALTY_POINTS));
     let scores: Vec<_> = parsed.tests.iter().map(|test| test.score).collect();
     assert_eq!(scores, [Some(3.0), Some(0.0), None]);
     let passes: Vec<_> = parsed.tests.iter().map(|test| test.has_passed).collect();
@@ -330,31 +349,35 @@ fn autolab_output_can_be_parsed_back() {
         ..reason
     };
     assert_eq!(parsed.tests[1].reason, Some(expected_reason));
+    assert_eq!(
+        parse_back(&build_failure_result()).build.unwrap().text,
+        "no"
+    );
 }
 
 #[test]
 fn a_clean_or_skipped_hunt_costs_no_points() {
     let mut skipped = sample_scoreboard();
     skipped.result.hunt = Some(HuntResult::skipped("time ran out"));
-    for (scoreboard, summary, stage_count) in [
+    for (scoreboard, summary, test_count) in [
         (
             scoreboard_with_hunt(90, 20, None),
             "no failures in 90 runs (20.0 s)\n",
-            4,
+            3,
         ),
         (
             scoreboard_with_hunt(90, 5, None),
             "(5.0 s); there was no time for the full 20 s\n",
-            4,
+            3,
         ),
-        (skipped, "the hunt was skipped: time ran out\n", 3),
+        (skipped, "the hunt was skipped: time ran out\n", 2),
     ] {
         let result = scoreboard.into_result(HUNT_PENALTY_POINTS);
         let table = format_score_table(&result);
         assert!(table.contains(summary), "{table}");
         assert!(table.ends_with("5 of 7.5 points\n"), "{table}");
-        let feedback = autolab_feedback(&result);
-        assert_eq!(feedback["stages"].as_array().unwrap().len(), stage_count);
+        let results = gradescope_results(&result, 1.0);
+        assert_eq!(results["tests"].as_array().unwrap().len(), test_count);
     }
 }
 

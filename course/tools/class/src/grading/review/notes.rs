@@ -25,10 +25,19 @@ impl GradeReview<'_> {
                 self.find_unused_code(graded),
                 self.find_missing_upload(),
                 self.find_missing_folder(graded),
-                self.grade.suggest_minimal().map(String::from),
+                self.find_assumed_handout(),
             ]);
         }
         notes.into_iter().flatten().collect()
+    }
+
+    /// Finds a stored rejection that assumed the full handout, as releases up to 47e95473 did.
+    fn find_assumed_handout(&self) -> Option<String> {
+        let note = "a rule that only the full handout has cost all points. Say which handout the \
+                    class had, with --minimal or --full-handout";
+        let is_assumed =
+            self.grade.build_failure()?.is_broken_rule() && !self.given.scheme.is_full_handout;
+        is_assumed.then(|| note.to_string())
     }
 
     fn find_missing_folder(&self, graded: &Attempt) -> Option<String> {

@@ -8,8 +8,8 @@ impl GradingResult {
     /// Parses the two lines of JSON that end a grader's output. Returns `None` if there is no
     /// score.
     ///
-    /// This restores only the build failure, the hunt's bug, and each test's name, score, status
-    /// and reason.
+    /// This restores only the build failure, the hunt's bug, the review notes, and each test's
+    /// name, score, status and reason.
     pub fn parse(output: &str) -> Option<GradingResult> {
         let mut lines_from_end = output
             .lines()
@@ -35,7 +35,12 @@ impl GradingResult {
                 ..TestScore::default()
             });
         }
+        // Releases up to 47e95473 kept a review note only in the result of a test.
+        let note_of = |test: &TestScore| test.reason.as_ref()?.to_review_note(&test.name);
+        let review_notes = Vec::deserialize(&feedback["Review"])
+            .unwrap_or_else(|_| Vec::from_iter(tests.iter().find_map(note_of)));
         Some(GradingResult {
+            review_notes,
             build: stage_entries("Build").find_map(|(_, entry)| parse_reason(entry)),
             tests,
             hunt: parse_reason(&feedback["Hunt"]["hunt"]).map(|bug| HuntResult {
@@ -47,7 +52,7 @@ impl GradingResult {
     }
 }
 
-/// Parses the explanation from one entry of Autolab's feedback JSON. Returns `None` if the entry
+/// Parses the explanation from one entry of the stored JSON. Returns `None` if the entry
 /// has neither a `hint` nor a `remark` field.
 fn parse_reason(entry: &Value) -> Option<Reason> {
     let text = entry["hint"].as_str().or(entry["remark"].as_str())?;
