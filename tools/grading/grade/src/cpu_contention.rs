@@ -10,6 +10,7 @@
 
 use crate::memory_pressure::MemoryStalls;
 use crate::procfs::ProcessStat;
+use std::thread;
 use std::time::{Duration, Instant};
 
 /// How much competition for the CPU there must be before the grader suspects the machine of causing
@@ -18,6 +19,18 @@ use std::time::{Duration, Instant};
 /// The threshold applies to the share of the CPU time that other programs used. It also applies to
 /// the shares of the elapsed time during which a CPU quota or a lack of memory stalled the grader.
 const SIGNIFICANT_CONTENTION_FRACTION: f64 = 0.25;
+
+/// How long [`describe_current_contention`] watches the machine. The kernel counts CPU time in
+/// hundredths of a second, so a much shorter measurement would be mostly noise.
+const SAMPLE_DURATION: Duration = Duration::from_secs(1);
+
+/// Watches the machine while no test runs, and describes any contention. Unlike a measurement
+/// during a test, this cannot show the submission's own load.
+pub fn describe_current_contention() -> Option<String> {
+    let monitor = ContentionMonitor::start();
+    thread::sleep(SAMPLE_DURATION);
+    monitor.describe_contention()
+}
 
 /// Measures CPU contention from the moment when it is started.
 pub struct ContentionMonitor {
@@ -44,15 +57,35 @@ impl ContentionMonitor {
     /// Call this only after waiting for all child processes. The CPU time of a child that has not
     /// been waited for is attributed to other programs.
     pub fn describe_contention(&self) -> Option<String> {
-        if let Some(start) = self.ticks_at_start
-            && let Some(end) = CpuTicks::read()
-            && let Some(percent) = other_programs_cpu_percent_if_significant(start, end)
-        {
-            return Some(format!("other programs used {percent}% of the CPU"));
-        }
-        let throttled = total_throttled_time().saturating_sub(self.throttled_at_start);
         let waited_for_memory = MemoryStalls::read().since(&self.memory_stalls_at_start);
-        describe_stalls(throttled, waited_for_memory, self.started.elapsed())
+        self.describe_other_programs()
+            .or_else(|| describe_stalls(self.throttled(), waited_for_memory, self.elapsed()))
+    }
+
+    /// Like [`ContentionMonitor::describe_contention`], but only for other programs' CPU time.
+    pub fn describe_other_programs(&self) -> Option<String> {
+        let (start, end) = self.ticks_at_start.zip(CpuTicks::read())?;
+        let percent = other_programs_cpu_percent_if_significant(start, end)?;
+        Some(format!("other programs used {percent}% of the CPU"))
+    }
+
+    /// Returns whether this job was throttled although it got at least a whole core. Such a quota
+    /// is like a small machine, not like a busy one.
+    pub fn has_used_up_quota(&self) -> bool {
+        let Some((start, end)) = self.ticks_at_start.zip(CpuTicks::read()) else {
+            return false;
+        };
+        let cpu_seconds = (end.own - start.own) / rustix::param::clock_ticks_per_second() as f64;
+        stalled_percent_if_significant(self.throttled(), self.elapsed()).is_some()
+            && cpu_seconds >= self.elapsed().as_secs_f64()
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    fn throttled(&self) -> Duration {
+        total_throttled_time().saturating_sub(self.throttled_at_start)
     }
 }
 
@@ -79,8 +112,9 @@ fn describe_stalls(
 struct CpuTicks {
     /// All ticks, including idle ones.
     total: f64,
-    /// The ticks that other programs used. This is all busy ticks, minus those of this process and
-    /// of the children that it has waited for.
+    /// The ticks of this process, and of the children that it has waited for.
+    own: f64,
+    /// All other busy ticks.
     used_by_others: f64,
 }
 
@@ -126,6 +160,7 @@ impl CpuTicks {
         }
         (total > 0.0).then_some(CpuTicks {
             total,
+            own: own_ticks as f64,
             used_by_others: busy - own_ticks as f64,
         })
     }

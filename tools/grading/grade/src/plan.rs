@@ -4,15 +4,18 @@
 //! must pass (`--must-pass`). *Confirming* runs then simulate a passed test with further seeds
 //! (`--seeds`), and none of those may fail.
 //!
-//! A run can also be inconclusive. In real time, that happens if there is too little time for the
-//! test or if the machine may have made it fail. In simulation, it happens if a seed takes too
-//! long or reaches a limit of the simulator. A real-time run is then repeated in simulation, and
-//! vice versa. If that run is inconclusive too, or if the machine may have made a simulation fail,
-//! the submission gets no score at all. A problem with the machine must never cost points.
+//! A run can also be inconclusive, and a problem of the machine must never cost points. A test
+//! therefore gets up to three runs, in this order:
+//!
+//! 1. A run in real time. It is inconclusive if time was short, or if it failed on a busy machine.
+//! 2. A simulation that *stands in* for that run. Only a pass counts.
+//! 3. A last run in real time. If that is inconclusive too, the submission gets no score.
+//!
+//! A test that reached a limit on resources would reach it again, so the simulation is its last
+//! run. A test that is meant to be simulated runs in real time only if the simulator gives up.
 
 use crate::options::{Clock, Options, recheck_seed_count};
 use crate::results::{PassedRun, Reason};
-use crate::runner::MIN_REAL_TIME_THREAD_LIMIT;
 use crate::time_budget;
 use anyhow::{Result, bail};
 use harness::CAN_SIMULATE;
@@ -41,11 +44,12 @@ impl PlannedRun {
         self.seeds == 0
     }
 
-    /// Changes a deciding run from real time to simulation. It gets one seed, because more would be
-    /// stricter than the instructor's policy.
-    pub fn switch_to_simulation(&mut self) {
-        if self.purpose == RunPurpose::Deciding && self.is_real_time() {
+    /// Changes a run from real time to simulation. It gets one seed, because more would be stricter
+    /// than the instructor's policy.
+    pub fn switch_to_simulation(&mut self, purpose: RunPurpose) {
+        if self.is_real_time() {
             self.seeds = 1;
+            self.purpose = purpose;
         }
     }
 
@@ -69,9 +73,11 @@ pub enum RunPurpose {
     Deciding,
     /// The run double-checks a test that has already passed, by simulating it with further seeds.
     Confirming,
-    /// The run replaces one that was inconclusive. It is simulated if that run was in real time,
-    /// and vice versa.
-    ReplacingInconclusive(Inconclusive),
+    /// The run is a simulation in place of a run in real time, which was inconclusive.
+    StandingIn(Inconclusive),
+    /// The run is in real time, and is the last one. It follows a simulation that was inconclusive
+    /// or, if the field is `None`, one that stood in and failed.
+    ReplacingSimulation(Option<Inconclusive>),
 }
 
 /// The result of executing a [`PlannedRun`].
@@ -107,15 +113,26 @@ pub enum Inconclusive {
 /// The kind of cause of an [`Inconclusive::PossibleMachineFailure`].
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Obstacle {
-    /// The only cause is the instructor's limit on memory or threads.
+    /// The only cause is the instructor's limit on memory, threads or cores.
     PolicyLimit,
-    /// The test ran out of threads, under a limit that is too low for some correct solutions.
+    /// The only cause is a limit on threads that is too low for some correct solutions.
     LowThreadLimit,
     /// Any other problem of the machine, such as competition for the CPU.
     Machine,
 }
 
 impl Inconclusive {
+    /// Returns whether the test failed at a limit that is the same for every submission.
+    fn has_reached_limit(&self) -> bool {
+        matches!(
+            self,
+            Inconclusive::PossibleMachineFailure {
+                obstacle: Obstacle::PolicyLimit | Obstacle::LowThreadLimit,
+                ..
+            }
+        )
+    }
+
     fn is_caused_by_crashed_servers(&self) -> bool {
         matches!(
             self,
@@ -127,36 +144,35 @@ impl Inconclusive {
     }
 
     /// Returns what the course staff can do to get a result.
-    fn advise_staff(&self) -> String {
+    fn advise_staff(&self) -> &'static str {
         match self {
             Inconclusive::PossibleMachineFailure {
                 obstacle: Obstacle::PolicyLimit,
                 ..
-            } => "Raise --memory and --processes, and regrade.".to_string(),
+            } => "Raise --memory and --processes, and regrade.",
             Inconclusive::PossibleMachineFailure {
                 obstacle: Obstacle::LowThreadLimit,
                 ..
-            } => format!(
-                "Raise the limit on processes to at least {MIN_REAL_TIME_THREAD_LIMIT} \
-                 (--processes, ulimit -u, or VM_ULIMIT_USER_PROC in Tango), and regrade."
-            ),
+            } => {
+                "Raise the limit on processes (--processes, ulimit -u, or VM_ULIMIT_USER_PROC in \
+                  Tango), and regrade."
+            }
             Inconclusive::PossibleMachineFailure { .. } => {
-                "Regrade on a machine that does not have this problem.".to_string()
+                "Regrade on a machine that does not have this problem."
             }
             Inconclusive::SimulatorLimit { .. } | Inconclusive::OutOfTime { .. } => {
                 "Regrade on a less busy machine, or use fewer --seeds or a longer --deadline."
-                    .to_string()
             }
         }
     }
 
     /// Returns the note that tells the student why a test was rerun. It is shown if the rerun
-    /// passes. `seeds` is the number of seeds that the rerun simulated.
-    fn note_for_passed_rerun(&self, seeds: u32) -> String {
+    /// passes.
+    fn note_for_passed_rerun(&self) -> String {
         match self {
             Inconclusive::PossibleMachineFailure { cause, .. } => format!(
-                "it failed in real time while {cause}, but passed with {seeds} simulated seeds, so \
-                 it counts as passed"
+                "it failed in real time while {cause}, but passed in simulation, so it counts as \
+                 passed"
             ),
             Inconclusive::OutOfTime { .. } => "it was simulated because time was short".to_string(),
             Inconclusive::SimulatorLimit { .. } => format!("it ran in real time, because {self}"),
@@ -237,8 +253,8 @@ impl fmt::Display for UngradableTest {
 pub enum NextAction {
     /// Record this pass or failure.
     Record(Result<PassedRun, Reason>),
-    /// Execute this run in place of the inconclusive one. It is simulated if the inconclusive run
-    /// used real time, and vice versa.
+    /// Execute this run in place of the last one. It is simulated if that one used real time, and
+    /// vice versa.
     Rerun(PlannedRun),
     /// Count the test as passed, although time ran out while the pass was being double-checked in
     /// simulation. `seeds_passed` is the number of seeds that finished.
@@ -292,75 +308,117 @@ pub fn plan_runs(options: &Options, tests: &[(&'static GradedTest, f64)]) -> Vec
 /// Fails if the run was inconclusive and cannot be replaced. The submission then gets no score.
 pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Result<NextAction> {
     use Inconclusive::{OutOfTime, PossibleMachineFailure, SimulatorLimit};
-    let inconclusive = match result {
-        RunResult::Failed(mut reason) => {
-            if let RunPurpose::ReplacingInconclusive(limit @ SimulatorLimit { .. }) = &run.purpose {
-                if test.is_simulated {
-                    bail!(UngradableTest {
-                        problem: test.problem,
-                        simulation: limit.clone(),
-                        real_time: None,
-                    });
-                }
-                reason.output += &format!("\nnote: {limit}");
-            }
-            return Ok(NextAction::Record(Err(reason)));
-        }
-        RunResult::Passed(mut pass) => {
-            if let RunPurpose::ReplacingInconclusive(replaced) = &run.purpose {
-                let note = replaced.note_for_passed_rerun(run.seeds);
-                pass.notes.insert(0, note.into());
-            }
-            return Ok(NextAction::Record(Ok(pass)));
-        }
-        RunResult::Inconclusive(inconclusive) => inconclusive,
+    use RunPurpose::{Confirming, Deciding, ReplacingSimulation, StandingIn};
+    let rerun = |seeds, purpose| {
+        Ok(NextAction::Rerun(PlannedRun {
+            seeds,
+            purpose,
+            ..*run
+        }))
     };
-
-    let may_simulate = run.is_real_time() && CAN_SIMULATE;
-    let replacement_seeds = match (&run.purpose, &inconclusive) {
-        (RunPurpose::Confirming, &OutOfTime { seeds_passed }) => {
-            return Ok(NextAction::KeepPass { seeds_passed });
-        }
-        (RunPurpose::Confirming, SimulatorLimit { .. }) => {
-            let notes = vec![format!("it keeps its points, although {inconclusive}").into()];
-            return Ok(NextAction::Record(Ok(PassedRun { stats: None, notes })));
-        }
-        (RunPurpose::Deciding, PossibleMachineFailure { .. }) if may_simulate => {
-            recheck_seed_count(test)
-        }
-        (RunPurpose::Deciding, OutOfTime { .. }) if may_simulate => 1,
-        (RunPurpose::Deciding, SimulatorLimit { .. }) if !run.is_real_time() => 0,
-        (RunPurpose::ReplacingInconclusive(limit @ SimulatorLimit { .. }), real_time)
-        | (RunPurpose::ReplacingInconclusive(real_time), limit @ SimulatorLimit { .. }) => {
-            // An endless loop often ends like this, and would do so in every regrade.
-            if let PossibleMachineFailure {
-                failure,
-                obstacle: Obstacle::PolicyLimit,
-                ..
-            } = real_time
-                && !limit.is_caused_by_crashed_servers()
+    match (&run.purpose, result) {
+        (purpose, RunResult::Passed(mut pass)) => {
+            if let StandingIn(replaced)
+            | ReplacingSimulation(Some(replaced @ SimulatorLimit { .. })) = purpose
             {
-                return Ok(NextAction::Record(Err(failure.clone())));
+                pass.notes
+                    .insert(0, replaced.note_for_passed_rerun().into());
             }
-            bail!(UngradableTest {
-                problem: test.problem,
-                simulation: limit.clone(),
-                real_time: Some(real_time.clone()),
-            })
+            Ok(NextAction::Record(Ok(pass)))
         }
-        (RunPurpose::ReplacingInconclusive(replaced), _) => {
-            bail!(
-                "{replaced}, and then {inconclusive}. {}",
-                inconclusive.advise_staff()
-            )
+
+        (StandingIn(real_time), RunResult::Failed(_)) if !real_time.has_reached_limit() => {
+            rerun(0, ReplacingSimulation(None))
         }
-        _ => bail!("{inconclusive}. {}", inconclusive.advise_staff()),
-    };
-    Ok(NextAction::Rerun(PlannedRun {
-        seeds: replacement_seeds,
-        purpose: RunPurpose::ReplacingInconclusive(inconclusive),
-        ..*run
-    }))
+        (
+            ReplacingSimulation(Some(limit @ SimulatorLimit { .. })),
+            RunResult::Failed(mut reason),
+        ) => {
+            if test.is_simulated {
+                bail!(UngradableTest {
+                    problem: test.problem,
+                    simulation: limit.clone(),
+                    real_time: None,
+                });
+            }
+            reason.output += &format!("\nnote: {limit}");
+            Ok(NextAction::Record(Err(reason)))
+        }
+        (_, RunResult::Failed(reason)) => Ok(NextAction::Record(Err(reason))),
+
+        (StandingIn(real_time), RunResult::Inconclusive(simulation)) => {
+            if real_time.has_reached_limit() {
+                return judge_last_run(test, real_time, Some(&simulation));
+            }
+            rerun(0, ReplacingSimulation(Some(simulation)))
+        }
+        (ReplacingSimulation(simulation), RunResult::Inconclusive(real_time)) => {
+            judge_last_run(test, &real_time, simulation.as_ref())
+        }
+        (Confirming, RunResult::Inconclusive(OutOfTime { seeds_passed })) => {
+            Ok(NextAction::KeepPass { seeds_passed })
+        }
+        (Confirming, RunResult::Inconclusive(limit @ SimulatorLimit { .. })) => {
+            let notes = vec![format!("it keeps its points, although {limit}").into()];
+            Ok(NextAction::Record(Ok(PassedRun { stats: None, notes })))
+        }
+        (Deciding, RunResult::Inconclusive(limit @ SimulatorLimit { .. })) => {
+            rerun(0, ReplacingSimulation(Some(limit)))
+        }
+        (Deciding, RunResult::Inconclusive(real_time)) if run.is_real_time() && CAN_SIMULATE => {
+            // A failure on a busy machine may have been a bug, so it takes more to overturn it.
+            let seeds = match real_time {
+                PossibleMachineFailure {
+                    obstacle: Obstacle::Machine,
+                    ..
+                } => recheck_seed_count(test),
+                _ => 1,
+            };
+            rerun(seeds, StandingIn(real_time))
+        }
+        (_, RunResult::Inconclusive(cause)) => bail!("{cause}. {}", cause.advise_staff()),
+    }
+}
+
+/// Decides a test that has no runs left, and whose run in `real_time` was inconclusive. Its
+/// `simulation` was inconclusive too or, if that is `None`, failed.
+///
+/// # Errors
+/// Fails unless the test reached a limit, and would end in the same way in every regrade.
+fn judge_last_run(
+    test: &GradedTest,
+    real_time: &Inconclusive,
+    simulation: Option<&Inconclusive>,
+) -> Result<NextAction> {
+    use Inconclusive::{PossibleMachineFailure, SimulatorLimit};
+    if let PossibleMachineFailure {
+        failure, obstacle, ..
+    } = real_time
+    {
+        let counts = match simulation {
+            None => real_time.has_reached_limit(),
+            // An endless loop often ends like this.
+            Some(limit @ SimulatorLimit { .. }) => {
+                *obstacle == Obstacle::PolicyLimit && !limit.is_caused_by_crashed_servers()
+            }
+            Some(_) => false,
+        };
+        if counts {
+            return Ok(NextAction::Record(Err(failure.clone())));
+        }
+    }
+    match simulation {
+        None => bail!("{real_time}. {}", real_time.advise_staff()),
+        Some(limit @ SimulatorLimit { .. }) => bail!(UngradableTest {
+            problem: test.problem,
+            simulation: limit.clone(),
+            real_time: Some(real_time.clone()),
+        }),
+        Some(simulation) => bail!(
+            "in real time {real_time}, and in simulation {simulation}. {}",
+            simulation.advise_staff()
+        ),
+    }
 }
 
 #[cfg(test)]
@@ -388,11 +446,11 @@ mod tests {
         }
     }
 
-    fn failure_on_busy_machine() -> Inconclusive {
+    fn failure_with(obstacle: Obstacle) -> Inconclusive {
         Inconclusive::PossibleMachineFailure {
             failure: "it hung".into(),
             cause: "the machine was busy".to_string(),
-            obstacle: Obstacle::Machine,
+            obstacle,
         }
     }
 
@@ -400,10 +458,50 @@ mod tests {
         next_action(run, &LabPart::Lab3A.tests()[run.test_index], result)
     }
 
-    fn expect_rerun(run: &PlannedRun, inconclusive: Inconclusive) -> PlannedRun {
-        match next_action_after_run(run, RunResult::Inconclusive(inconclusive)) {
-            Ok(NextAction::Rerun(replacement)) => replacement,
-            other => panic!("expected a rerun, got {other:?}"),
+    fn parse_result(word: &str) -> RunResult {
+        RunResult::Inconclusive(match word {
+            "pass" => return RunResult::Passed(PassedRun::default()),
+            "fail" => return RunResult::Failed("wrong value".into()),
+            "busy" => failure_with(Obstacle::Machine),
+            "limit" => failure_with(Obstacle::PolicyLimit),
+            "few-threads" => failure_with(Obstacle::LowThreadLimit),
+            "late" => OUT_OF_TIME_RESULT,
+            "gave-up" => simulator_limit(),
+            "crashed-servers" => Inconclusive::SimulatorLimit {
+                cause: "no memory".to_string(),
+                line: None,
+                is_caused_by_crashed_servers: true,
+            },
+            _ => panic!("unknown result {word:?}"),
+        })
+    }
+
+    /// Gives `run` and its reruns the space-separated `results`, and describes what follows.
+    fn describe_outcome(mut run: PlannedRun, results: &str) -> String {
+        let (earlier, last) = results.rsplit_once(' ').unwrap_or(("", results));
+        for word in earlier.split_whitespace() {
+            match next_action_after_run(&run, parse_result(word)) {
+                Ok(NextAction::Rerun(next)) if next.is_real_time() != run.is_real_time() => {
+                    run = next;
+                }
+                other => panic!("{results}: expected a rerun after {word}, got {other:?}"),
+            }
+        }
+        match next_action_after_run(&run, parse_result(last)) {
+            Ok(NextAction::Record(Ok(pass))) => format!("points {:?}", pass.notes),
+            Ok(NextAction::Record(Err(_))) => "zero".to_string(),
+            Ok(NextAction::Rerun(next)) => format!("rerun with {} seeds", next.seeds),
+            Ok(NextAction::KeepPass { .. }) => "points".to_string(),
+            Err(error) => format!("no score: {error}"),
+        }
+    }
+
+    /// Checks that each outcome starts with the case's second text, and contains its third.
+    fn assert_outcomes(run: &PlannedRun, cases: &[(&str, &str, &str)]) {
+        for (results, start, detail) in cases {
+            let outcome = describe_outcome(run.clone(), results);
+            let is_expected = outcome.starts_with(start) && outcome.contains(detail);
+            assert!(is_expected, "{results}: {outcome}");
         }
     }
 
@@ -439,93 +537,78 @@ mod tests {
 
     #[test]
     #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
-    fn an_inconclusive_run_never_fails_a_test() {
-        let simulated_run = PlannedRun {
-            seeds: 5,
-            ..REAL_TIME_RUN
-        };
-        let mut pending = vec![REAL_TIME_RUN, simulated_run];
-        let mut errors = 0;
-        while let Some(run) = pending.pop() {
-            for inconclusive in [
-                failure_on_busy_machine(),
-                simulator_limit(),
-                OUT_OF_TIME_RESULT,
-            ] {
-                match next_action_after_run(&run, RunResult::Inconclusive(inconclusive)) {
-                    // A run is replaced at most once, and the replacement uses the other clock.
-                    Ok(NextAction::Rerun(replacement)) => {
-                        assert_eq!(run.purpose, RunPurpose::Deciding);
-                        assert_ne!(run.is_real_time(), replacement.is_real_time());
-                        pending.push(replacement);
-                    }
-                    Ok(action) => panic!("{run:?} decided the test: {action:?}"),
-                    Err(error) => {
-                        let advice = if error.is::<UngradableTest>() {
-                            "If the code at raft.rs:7 loops"
-                        } else {
-                            ". Regrade on a "
-                        };
-                        assert!(error.to_string().contains(advice), "{error}");
-                        errors += 1;
-                    }
+    fn a_simulation_that_stands_in_can_only_add_points() {
+        let cases = [
+            ("fail", "zero", ""),
+            ("busy", "rerun with 10 seeds", ""),
+            ("late", "rerun with 1 seeds", ""),
+            ("busy pass", "points", "while the machine was busy"),
+            ("late pass", "points", "time was short"),
+            ("busy gave-up pass", "points", "could not be simulated"),
+            ("busy gave-up busy", "no score", "raft.rs:7 loops"),
+            ("busy fail limit", "zero", ""),
+            ("busy late limit", "no score", "--deadline"),
+        ];
+        assert_outcomes(&REAL_TIME_RUN, &cases);
+        for first in ["busy", "late"] {
+            for simulation in ["fail", "busy", "late", "gave-up", "crashed-servers"] {
+                for (last, outcome, detail) in [
+                    ("pass", "points", ""),
+                    ("fail", "zero", ""),
+                    ("busy", "no score", "Regrade on a "),
+                    ("late", "no score", "Regrade on a "),
+                ] {
+                    let results = format!("{first} {simulation} {last}");
+                    assert_outcomes(&REAL_TIME_RUN, &[(&results, outcome, detail)]);
                 }
             }
         }
-        assert!(errors > 9, "{errors}");
     }
 
     #[test]
-    fn threads_of_crashed_servers_never_cause_a_zero() {
-        let overloaded = Inconclusive::SimulatorLimit {
-            cause: "no memory".to_string(),
-            line: None,
-            is_caused_by_crashed_servers: true,
-        };
-        let run = PlannedRun {
-            purpose: RunPurpose::ReplacingInconclusive(overloaded),
-            ..REAL_TIME_RUN
-        };
-        let at_limit = Inconclusive::PossibleMachineFailure {
-            failure: "no thread".into(),
-            cause: "it was at the limit of 2000 threads".to_string(),
-            obstacle: Obstacle::PolicyLimit,
-        };
-        let error = next_action_after_run(&run, RunResult::Inconclusive(at_limit)).unwrap_err();
-        let message = error.to_string();
-        assert!(message.contains("end after `kill`"), "{message}");
-        assert!(message.contains("Raise --memory"), "{message}");
+    #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
+    fn a_test_that_reached_a_limit_is_decided_by_one_seed() {
+        let cases = [
+            ("limit", "rerun with 1 seeds", ""),
+            ("limit pass", "points", "passed in simulation"),
+            ("limit fail", "zero", ""),
+            ("limit gave-up", "zero", ""),
+            ("limit late", "no score", "--deadline"),
+            ("limit crashed-servers", "no score", "end after `kill`"),
+            ("few-threads pass", "points", ""),
+            ("few-threads fail", "zero", ""),
+            ("few-threads gave-up", "no score", "Raise the limit"),
+        ];
+        assert_outcomes(&REAL_TIME_RUN, &cases);
     }
 
     #[test]
-    fn a_slow_simulation_under_a_low_thread_limit_blames_the_limit_and_no_loop() {
-        let slow = Inconclusive::SimulatorLimit {
-            cause: "seed 1 had not finished after 60 s".to_string(),
-            line: None,
-            is_caused_by_crashed_servers: false,
-        };
+    fn a_planned_simulation_decides_unless_the_simulator_gives_up() {
         let run = PlannedRun {
-            purpose: RunPurpose::ReplacingInconclusive(slow),
+            seeds: 5,
             ..REAL_TIME_RUN
         };
-        let at_limit = Inconclusive::PossibleMachineFailure {
-            failure: "no thread".into(),
-            cause: "it was at the limit of 100 threads".to_string(),
-            obstacle: Obstacle::LowThreadLimit,
-        };
-        let error = next_action_after_run(&run, RunResult::Inconclusive(at_limit)).unwrap_err();
-        let message = error.to_string();
-        assert!(
-            message.contains("Raise the limit on processes"),
-            "{message}"
-        );
-        assert!(!message.contains("loop"), "{message}");
+        let cases = [
+            ("fail", "zero", ""),
+            ("busy", "no score", "Regrade on a "),
+            ("late", "no score", "Regrade on a "),
+            ("gave-up pass", "points", "could not be simulated"),
+            ("gave-up fail", "zero", ""),
+            ("gave-up limit", "zero", ""),
+            ("gave-up busy", "no score", "raft.rs:7 loops"),
+            ("gave-up few-threads", "no score", "Raise the limit"),
+            ("crashed-servers limit", "no score", "Raise --memory"),
+        ];
+        assert_outcomes(&run, &cases);
+        // The simulator named no line, so the message must not blame a loop.
+        let outcome = describe_outcome(run, "crashed-servers few-threads");
+        assert!(!outcome.contains("loops"), "{outcome}");
     }
 
     #[test]
     fn real_time_cannot_fail_a_test_that_needs_the_simulator() {
         let run = PlannedRun {
-            purpose: RunPurpose::ReplacingInconclusive(simulator_limit()),
+            purpose: RunPurpose::ReplacingSimulation(Some(simulator_limit())),
             ..REAL_TIME_RUN
         };
         for test in LabPart::Lab2.extra_tests() {
@@ -536,46 +619,14 @@ mod tests {
     }
 
     #[test]
-    #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
-    fn a_test_that_failed_on_a_busy_machine_is_rerun_with_ten_seeds() {
-        let replacement = expect_rerun(&REAL_TIME_RUN, failure_on_busy_machine());
-        let expected = PlannedRun {
-            seeds: 10,
-            purpose: RunPurpose::ReplacingInconclusive(failure_on_busy_machine()),
-            ..REAL_TIME_RUN
-        };
-        assert_eq!(replacement, expected);
-
-        let action = next_action_after_run(&replacement, RunResult::Passed(PassedRun::default()));
-        let Ok(NextAction::Record(Ok(pass))) = action else {
-            panic!("expected a pass, got {action:?}")
-        };
-        let note = "it failed in real time while the machine was busy, but passed with 10";
-        assert!(pass.notes[0].text.starts_with(note), "{pass:?}");
-    }
-
-    #[test]
-    #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
     fn one_seed_stands_for_one_run_of_a_test_that_has_not_failed() {
         let options = parse_test_command_line("--tests 14 --runs 3 --must-pass 2 --first-seed 5");
         let mut plan = plan_runs(&options, &options.selected_tests().unwrap());
-        plan.iter_mut().for_each(PlannedRun::switch_to_simulation);
+        for run in &mut plan {
+            run.switch_to_simulation(RunPurpose::Deciding);
+        }
         let seeds = Vec::from_iter(plan.iter().map(|run| (run.first_seed, run.seeds)));
         assert_eq!(seeds, [(5, 1), (6, 1), (7, 1)]);
-        assert_eq!(expect_rerun(&REAL_TIME_RUN, OUT_OF_TIME_RESULT).seeds, 1);
-    }
-
-    #[test]
-    #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
-    fn exceeding_the_instructors_limit_counts_if_the_test_cannot_be_simulated() {
-        let at_limit = Inconclusive::PossibleMachineFailure {
-            failure: "no memory".into(),
-            cause: String::new(),
-            obstacle: Obstacle::PolicyLimit,
-        };
-        let recheck = expect_rerun(&REAL_TIME_RUN, at_limit);
-        let action = next_action_after_run(&recheck, RunResult::Inconclusive(simulator_limit()));
-        assert_eq!(action.unwrap(), NextAction::Record(Err("no memory".into())));
     }
 
     #[test]

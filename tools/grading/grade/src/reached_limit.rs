@@ -2,7 +2,7 @@
 //!
 //! In real time, many tests run for a fixed time, so a faster machine makes them do more work and
 //! use more of both. A simulation does the same work on every machine. Reaching a limit therefore
-//! counts against a submission only in simulation, or if the test cannot be simulated.
+//! counts against a submission only if the test does not pass in simulation either.
 
 use crate::machine_failure::{SPAWN_FAILURE_MESSAGES, contains_any};
 use crate::options::Options;

@@ -2,17 +2,18 @@
 
 use super::{GradingJob, MIN_TIME_TO_START_SIMULATION};
 use crate::console::{ensure_output_was_written, print_line, print_text, wrap};
-use crate::cpu_contention::ContentionMonitor;
+use crate::cpu_contention::{ContentionMonitor, describe_current_contention};
 use crate::hidden_tests::{HiddenFeedback, is_hidden_test};
 use crate::options::{Clock, Options};
 use crate::pause_monitor::PauseMonitor;
 use crate::plan::{
     Inconclusive, NextAction, Obstacle, PlannedRun, RunPurpose, RunResult, next_action,
 };
+use crate::procfs;
 use crate::reached_limit::ReachedLimit;
 use crate::report::reproduce;
 use crate::results::{PassedRun, Reason};
-use crate::runner::{TestOutput, TestRunner, passed_run_with_notes};
+use crate::runner::{MIN_REAL_TIME_THREAD_LIMIT, TestOutput, TestRunner, passed_run_with_notes};
 use crate::sanitize::{quote_failure, quote_output, summarize_line, truncate_failure};
 use crate::time_budget;
 use anyhow::{Context, Result};
@@ -33,29 +34,22 @@ pub(super) struct TestRunners<'a> {
 impl GradingJob {
     /// Performs all planned test runs, and records the results in the scoreboard.
     ///
-    /// `build_contention` is set if other programs competed for the CPU during the build. The tests
-    /// are then simulated, because a busy machine could make them fail in real time.
+    /// `job_monitor` has been watching the machine since before the build.
     pub(super) fn run_tests(
         &self,
         runners: &TestRunners<'_>,
-        build_contention: Option<String>,
+        job_monitor: &ContentionMonitor,
     ) -> Result<()> {
         let mut queue = VecDeque::from(self.plan.clone());
-        if self.options.time == Clock::Real && CAN_SIMULATE {
-            let obstacle = build_contention
-                .or_else(|| runners.lab_tests.describe_low_thread_limit())
-                .or_else(|| self.describe_time_shortage(&queue));
-            if let Some(obstacle) = obstacle {
-                print_line(&format!(
-                    "simulating the tests with one seed for each run (--first-seed {}), because \
-                     {obstacle}",
-                    self.options.first_seed
-                ));
-                queue.iter_mut().for_each(PlannedRun::switch_to_simulation);
-            }
+        let may_switch = self.options.time == Clock::Real && CAN_SIMULATE;
+        let thread_limit = describe_low_thread_limit(&self.options).filter(|_| may_switch);
+        if let Some(cause) = &thread_limit {
+            self.switch_queue_to_simulation(&mut queue, &RunPurpose::Deciding, cause);
+        } else if let Some(cause) = self.describe_time_shortage(&queue).filter(|_| may_switch) {
+            let purpose = RunPurpose::StandingIn(Inconclusive::OutOfTime { seeds_passed: 0 });
+            self.switch_queue_to_simulation(&mut queue, &purpose, &cause);
         }
 
-        let mut has_reached_simulator_limit = false;
         let mut current_heading = String::new();
         while let Some(run) = queue.pop_front() {
             if !self.is_run_needed(&run) {
@@ -72,11 +66,16 @@ impl GradingJob {
                 Some(runner) if is_hidden_test(test) => runner,
                 _ => &runners.lab_tests,
             };
-            let result = self.execute_run(runner, &run, test, budget)?;
+            let result = self.execute_run(runner, &run, budget, job_monitor)?;
             let action = next_action(&run, test, result)
                 .with_context(|| format!("{:?} has no result", test.problem))?;
             match action {
-                NextAction::Record(result) => {
+                NextAction::Record(mut result) => {
+                    if let (Err(reason), Some(cause)) = (&mut result, &thread_limit)
+                        && !run.is_real_time()
+                    {
+                        reason.output += &format!("\nnote: it was simulated, because {cause}");
+                    }
                     self.scoreboard.lock().tests[run.test_index].record_run(&run, result);
                 }
                 NextAction::KeepPass { seeds_passed } => {
@@ -84,12 +83,9 @@ impl GradingJob {
                     progress.confirming_seeds_done = seeds_passed;
                 }
                 NextAction::Rerun(replacement) => {
-                    // Later tests would probably have the same problem, so switch their clock too.
-                    if replacement.is_real_time() {
-                        has_reached_simulator_limit = true;
+                    // The simulator would probably give up on later tests too.
+                    if run.purpose == RunPurpose::Deciding && replacement.is_real_time() {
                         self.switch_queue_to_real_time(&mut queue, test);
-                    } else if !has_reached_simulator_limit {
-                        queue.iter_mut().for_each(PlannedRun::switch_to_simulation);
                     }
                     queue.push_front(replacement);
                 }
@@ -108,6 +104,22 @@ impl GradingJob {
 
     fn reserved_time_for(&self, run: &PlannedRun) -> Duration {
         run.reserved_time(self.test_for_run(run))
+    }
+
+    /// Changes the real-time runs in `queue` to simulations with this `purpose`, and prints why.
+    fn switch_queue_to_simulation(
+        &self,
+        queue: &mut VecDeque<PlannedRun>,
+        purpose: &RunPurpose,
+        cause: &str,
+    ) {
+        print_line(&format!(
+            "simulating the tests with one seed for each run (--first-seed {}), because {cause}",
+            self.options.first_seed
+        ));
+        for run in queue {
+            run.switch_to_simulation(purpose.clone());
+        }
     }
 
     /// Changes the deciding runs in `queue` to real time, after the simulator could not finish
@@ -164,19 +176,30 @@ impl GradingJob {
     fn time_budget_for(&self, run: &PlannedRun, later_runs: &VecDeque<PlannedRun>) -> Duration {
         let mut deciding_reserve = Duration::ZERO;
         let mut confirming_reserve = Duration::ZERO;
+        let mut repetition_reserve = Duration::ZERO;
         for later in later_runs {
+            let reserve = self.reserved_time_for(later);
             if later.purpose == RunPurpose::Confirming {
-                confirming_reserve += self.reserved_time_for(later);
+                confirming_reserve += reserve;
+            } else if self.is_run_needed(later) && later.attempt > run.attempt {
+                repetition_reserve += reserve;
             } else if self.is_run_needed(later) {
-                deciding_reserve += self.reserved_time_for(later);
+                deciding_reserve += reserve;
             }
         }
+        // A run in real time may have to follow.
+        if matches!(run.purpose, RunPurpose::StandingIn(_)) {
+            deciding_reserve +=
+                time_budget::time_reserved_for_real_time_run(self.test_for_run(run));
+        }
         let hunt_reserve = time_budget::time_reserved_for_hunt(self.options.hunt_duration());
-        // Deciding runs take priority over confirming runs, which take priority over the hunt.
+        // Deciding runs take priority over their repetitions, which a failure can make needless,
+        // and over confirming runs. The hunt comes last.
         let (required_reserve, optional_reserve) = if run.purpose == RunPurpose::Confirming {
             (confirming_reserve, hunt_reserve)
         } else {
-            (deciding_reserve, confirming_reserve + hunt_reserve)
+            let optional_reserve = repetition_reserve + confirming_reserve + hunt_reserve;
+            (deciding_reserve, optional_reserve)
         };
         let available = time_budget::time_for_next_run(
             self.time_left(),
@@ -192,25 +215,23 @@ impl GradingJob {
         &self,
         runner: &TestRunner<'_>,
         run: &PlannedRun,
-        test: &GradedTest,
         budget: Duration,
+        job_monitor: &ContentionMonitor,
     ) -> Result<RunResult> {
+        let test = self.test_for_run(run);
         let name = test.problem;
         let label = match &run.purpose {
-            RunPurpose::ReplacingInconclusive(Inconclusive::PossibleMachineFailure {
-                cause,
-                ..
-            }) => {
+            RunPurpose::StandingIn(Inconclusive::PossibleMachineFailure { cause, .. }) => {
                 format!("retrying in simulation, because {cause}")
             }
             _ if !run.is_real_time() => format!("{name}, simulated"),
-            RunPurpose::ReplacingInconclusive(_) => format!("{name}, in real time instead"),
+            RunPurpose::ReplacingSimulation(_) => format!("{name}, in real time instead"),
             _ => name.to_string(),
         };
         print_text(&(wrap(&format!("{label} ...")) + " "));
         ensure_output_was_written()?;
         if run.is_real_time() {
-            run_in_real_time(runner, test, budget)
+            run_in_real_time(runner, test, budget, job_monitor)
         } else {
             self.simulate_seeds(runner, run, test, budget)
         }
@@ -226,6 +247,7 @@ impl GradingJob {
         budget: Duration,
     ) -> Result<RunResult> {
         let started = Instant::now();
+        let monitor = ContentionMonitor::start();
         let mut combined = PassedRun::default();
         for seeds_passed in 0..run.seeds {
             let seed = run.first_seed.wrapping_add(seeds_passed.into());
@@ -254,6 +276,14 @@ impl GradingJob {
                     let seconds = started.elapsed().as_secs();
                     let cause = format!("seed {seed} had not finished after {seconds} s");
                     print_line(&cause);
+                    // On an idle machine, the seed might have finished and earned the points.
+                    if matches!(run.purpose, RunPurpose::StandingIn(_))
+                        && monitor.describe_other_programs().is_some()
+                    {
+                        return Ok(RunResult::Inconclusive(Inconclusive::OutOfTime {
+                            seeds_passed,
+                        }));
+                    }
                     return Ok(RunResult::Inconclusive(Inconclusive::SimulatorLimit {
                         cause,
                         line: None,
@@ -342,12 +372,63 @@ fn find_solution_line(message: &str) -> Option<&str> {
     message.split_whitespace().find(is_in_solution)
 }
 
+/// If the limit on threads never allows real time, returns a phrase that states it. The threads
+/// that other jobs have at the moment make no difference, so every submission is treated alike.
+fn describe_low_thread_limit(options: &Options) -> Option<String> {
+    // The system's limit also counts the grader's own threads, so it has to be above the minimum.
+    let system_limit = procfs::process_limit().filter(|&limit| limit <= MIN_REAL_TIME_THREAD_LIMIT);
+    let limit = options.processes.min(system_limit.unwrap_or(u64::MAX));
+    (system_limit.is_some() || limit < MIN_REAL_TIME_THREAD_LIMIT)
+        .then(|| format!("a test may use only {limit} processes and threads here"))
+}
+
+/// Returns whether a `limit` that a test reached is the one that the instructor chose, and a phrase
+/// that completes "it failed while ...".
+fn describe_limit(limit: ReachedLimit, options: &Options) -> (Obstacle, String) {
+    let system_limit = procfs::process_limit().filter(|&count| count < options.processes);
+    match (limit, system_limit) {
+        (ReachedLimit::Threads { .. }, Some(count)) => {
+            let cause = format!("it was at the system's limit of {count} threads");
+            (Obstacle::LowThreadLimit, cause)
+        }
+        (ReachedLimit::Threads { count }, None) if count < MIN_REAL_TIME_THREAD_LIMIT => {
+            (Obstacle::LowThreadLimit, format!("it was at {limit}"))
+        }
+        _ => (Obstacle::PolicyLimit, format!("it was at {limit}")),
+    }
+}
+
+/// What the grader saw of the machine when a test failed in real time. Each text completes "it
+/// failed while ...".
+struct Circumstances {
+    /// A problem that the test cannot have caused, such as contention after it ended.
+    outside_cause: Option<String>,
+    /// The limit on resources that the test reached.
+    limit: Option<(Obstacle, String)>,
+    /// A pause or contention while the test ran.
+    disturbance: Option<String>,
+}
+
+impl Circumstances {
+    /// Returns why the failure may not be the submission's fault, or `None` if the run was fair.
+    ///
+    /// A limit outranks a disturbance, because code that runs away stalls the machine by itself.
+    fn find_excuse(self) -> Option<(Obstacle, String)> {
+        let blame_machine = |cause| (Obstacle::Machine, cause);
+        let outside_cause = self.outside_cause.map(blame_machine);
+        outside_cause
+            .or(self.limit)
+            .or(self.disturbance.map(blame_machine))
+    }
+}
+
 /// Runs `test` once in real time. A failure is inconclusive if the machine may have caused it,
 /// which includes a machine so fast that the test reaches a limit.
 fn run_in_real_time(
     runner: &TestRunner<'_>,
     test: &GradedTest,
     timeout: Duration,
+    job_monitor: &ContentionMonitor,
 ) -> Result<RunResult> {
     // With so little time, even a correct solution could fail.
     if timeout.as_secs_f64() < test.seconds {
@@ -379,26 +460,34 @@ fn run_in_real_time(
     let machine_cause = runner.describe_machine_cause(failure, &finished.output, Clock::Real);
     let reached = ReachedLimit::find(failure, &finished.output, runner.options);
     let limit = reached.filter(|_| machine_cause.is_none());
-    let limit_cause = limit
-        .filter(|_| CAN_SIMULATE)
-        .map(|limit| format!("it was at {limit}"));
-    let disturbance = pause.or_else(|| monitor.describe_contention());
-    let obstacle = match reached {
-        Some(ReachedLimit::Threads { .. }) if runner.describe_low_thread_limit().is_some() => {
-            Obstacle::LowThreadLimit
-        }
-        _ if machine_cause.is_some() => Obstacle::Machine,
-        Some(ReachedLimit::Memory { .. }) => Obstacle::PolicyLimit,
-        // Threads also pile up on a busy machine.
-        Some(ReachedLimit::Threads { .. }) if disturbance.is_none() => Obstacle::PolicyLimit,
-        _ => Obstacle::Machine,
-    };
-    let machine_problem = machine_cause.or(limit_cause).or(disturbance);
     let reason = explain_failure(runner.options, test, failure, &finished, limit);
     print_line("FAILED");
     print_text(&quote_failure(&reason.output));
-    Ok(match machine_problem {
-        Some(cause) => RunResult::Inconclusive(Inconclusive::PossibleMachineFailure {
+
+    let limit = reached.map(|limit| describe_limit(limit, runner.options));
+    let quota = monitor.has_used_up_quota().then(|| {
+        let cause = "it was using up its CPU quota".to_string();
+        (Obstacle::PolicyLimit, cause)
+    });
+    // Under a limit that never allows real time, no other job is to blame for a lack of threads.
+    let is_expected = matches!(reached, Some(ReachedLimit::Threads { .. }))
+        && describe_low_thread_limit(runner.options).is_some();
+    let mut outside_cause = machine_cause
+        .filter(|_| !is_expected)
+        .or_else(describe_current_contention);
+    // If the deadline cut the test short, an earlier busy period may have taken its time.
+    if matches!(failure, TestFailure::Hung(_)) && timeout < test.limit {
+        outside_cause = outside_cause.or_else(|| job_monitor.describe_other_programs());
+    }
+    let circumstances = Circumstances {
+        outside_cause,
+        limit: limit.or(quota),
+        // This includes the sample above, so that even a short test is measured accurately.
+        disturbance: pause.or_else(|| monitor.describe_contention()),
+    };
+    Ok(match circumstances.find_excuse() {
+        Some((Obstacle::PolicyLimit, _)) if !CAN_SIMULATE => RunResult::Failed(reason),
+        Some((obstacle, cause)) => RunResult::Inconclusive(Inconclusive::PossibleMachineFailure {
             failure: reason,
             cause,
             obstacle,
@@ -461,6 +550,7 @@ fn print_notes_of_passed_run(pass: &PassedRun) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::options::parse_test_command_line;
     use crate::sanitize::truncate_output;
 
     const DIAGNOSIS: &str = "\
@@ -470,6 +560,36 @@ Why: double vote. Server 1 voted for two candidates in term 4.
   0.0210 s  server 1 voted for server 2 in term 4
   rule: a server votes for at most one candidate in a term (section 5.2)
 ";
+
+    #[test]
+    fn a_limit_below_300_threads_never_allows_real_time() {
+        let describe = |args| describe_low_thread_limit(&parse_test_command_line(args));
+        let message = describe("--processes 10").unwrap();
+        assert!(message.starts_with("a test may use only 10 processes"));
+        assert!(describe("--processes 299").is_some());
+        // 300 are enough, unless this machine has a low limit of its own.
+        let is_machine_limited = procfs::process_limit().is_some_and(|limit| limit <= 300);
+        assert_eq!(describe("--processes 300").is_some(), is_machine_limited);
+    }
+
+    #[test]
+    fn only_an_outside_cause_makes_a_limit_the_fault_of_the_machine() {
+        use Obstacle::{Machine, PolicyLimit};
+        for (has_outside_cause, has_limit, has_disturbance, expected) in [
+            (false, false, false, None),
+            (false, false, true, Some(Machine)),
+            (false, true, true, Some(PolicyLimit)),
+            (true, true, false, Some(Machine)),
+        ] {
+            let circumstances = Circumstances {
+                outside_cause: has_outside_cause.then(String::new),
+                limit: has_limit.then(|| (PolicyLimit, String::new())),
+                disturbance: has_disturbance.then(String::new),
+            };
+            let obstacle = circumstances.find_excuse().map(|(obstacle, _)| obstacle);
+            assert_eq!(obstacle, expected);
+        }
+    }
 
     #[test]
     fn feedback_has_the_whole_diagnosis_once_however_long_the_rest_is() {
