@@ -30,6 +30,14 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::mem;
 use std::path::{Path, PathBuf};
 
+/// How many students may share a file's number. A number that more of them have in their file
+/// names is a year or a course number, as in `anna_1001_2026_lab3.tar`.
+const MAX_GROUP_SIZE: usize = 10;
+
+/// The longest number that ends a group's name, unless the roster has the group. A longer one is
+/// more likely a student's ID.
+const MAX_GROUP_NUMBER_DIGITS: usize = 2;
+
 /// The contents of a class's folder.
 #[derive(Default)]
 pub struct DiscoveredFiles {
@@ -148,7 +156,7 @@ impl FolderScanner<'_> {
         if let Some(format) = self.detect_format(folder, &entries) {
             let is_exported = |path: &PathBuf| format.pattern.is_match(&file_name(path));
             let (exported, others) = entries.into_iter().partition(is_exported);
-            submissions = read_export(&format, folder, exported, self.zone)?;
+            submissions = read_export(&format, folder, exported, self.roster, self.zone)?;
             entries = others;
         }
         // A folder with one archive is either a student's folder or a section with one student.
@@ -219,42 +227,47 @@ impl FolderScanner<'_> {
                     || self.is_section_folder(path)
                     || path.is_file() && !is_archive(name) && !has_lab_files(path)
             };
-            if !has_plausible_matches(&format.pattern, &names) {
+            let parse = |name| parse_name(format, name, self.roster);
+            let matches = Vec::from_iter(names.iter().map(String::as_str).filter_map(parse));
+            if matches.is_empty() || has_common_file_number(&matches) {
                 return false;
+            }
+            // A student or a group can be renamed between two downloads.
+            if !are_plausible(&matches) {
+                return self.is_confirmed(format, &matches);
             }
             let stray_count = entries
                 .iter()
                 .zip(&names)
                 .filter(|e| !is_allowed(*e))
                 .count();
-            let match_count = names.iter().filter(|n| format.pattern.is_match(n)).count();
             // If the system marks late files, a wrong guess would declare all files on time. Such a
             // format therefore has to fit without exceptions, unless it is not a guess.
             stray_count == 0
-                || !format.system.marks_late_submissions && stray_count < match_count
-                || self.is_confirmed(format, &names)
+                || !format.system.marks_late_submissions && stray_count < matches.len()
+                || self.is_confirmed(format, &matches)
         };
         let fixed_format = EXPORT_FORMATS.iter().find(|format| fits(format)).cloned();
         fixed_format.or_else(|| github_classroom_format(folder, entries).filter(fits))
     }
 
-    /// Returns whether `format` is more than a guess from these file `names`. Either an earlier run
-    /// recognized it, or one of the names has both the name and the ID of a student on the roster.
-    fn is_confirmed(&self, format: &ExportFormat, names: &[String]) -> bool {
-        let identifies_student = |name: &String| {
-            let groups = format.pattern.captures(name)?;
-            let by_id = self.roster?.find_by(Kind::Id, groups.name("id")?.as_str());
-            let by_name = self
-                .roster?
-                .find_by(Kind::Name, groups.name("name")?.as_str());
-            Some(!by_id.is_empty() && by_id == by_name)
+    /// Returns whether `format` is more than a guess from the file names that it `matches`. Either
+    /// an earlier run recognized it, or one of the names has both the ID of a student on the roster
+    /// and the name of that student or of the student's group.
+    fn is_confirmed(&self, format: &ExportFormat, matches: &[Captures<'_>]) -> bool {
+        let identifies_student = |groups: &Captures<'_>| {
+            let roster = self.roster?;
+            let name = groups.name("name")?.as_str();
+            let by_id = roster.find_by(Kind::Id, groups.name("id")?.as_str());
+            let is_in_group = roster.find_group(name).contains(by_id.first()?);
+            Some(is_in_group || by_id == roster.find_by(Kind::Name, name))
         };
         self.known_systems
             .iter()
             .any(|name| name == format.system.name)
-            || names
+            || matches
                 .iter()
-                .any(|name| identifies_student(name) == Some(true))
+                .any(|groups| identifies_student(groups) == Some(true))
     }
 
     /// Counts the submissions in a folder, without following symbolic links.
@@ -291,28 +304,61 @@ impl FolderScanner<'_> {
     }
 }
 
-/// Returns whether at least one of the `names` matches a course system's `pattern`, and the matches
-/// look real.
+/// Splits a file's `name` into the groups of the `format`'s pattern.
 ///
-/// Each student's name must contain a letter, each ID must belong to one name, and file numbers
-/// must be unique. For example, `2026_12_21_anna.tar` matches Canvas's pattern, but no student is
+/// Canvas's names can be ambiguous. `team_1_23_456_raft.rs` is by the group `Team_1`, but
+/// `bell_123_456_2026_raft.rs` is Bell's file `2026_raft.rs`. The `roster` decides if it knows the
+/// group or the student, and otherwise the length of the first number does.
+fn parse_name<'a>(
+    format: &ExportFormat,
+    name: &'a str,
+    roster: Option<&Roster>,
+) -> Option<Captures<'a>> {
+    let usual = format.pattern.captures(name)?;
+    if *format.system == lms::CANVAS
+        && let Some(by_group) = lms::CANVAS_NUMBERED_GROUP.captures(name)
+    {
+        let student = usual.name("name").map_or("", |name| name.as_str());
+        let is_group = roster.is_some_and(|one| !one.find_group(&by_group["name"]).is_empty());
+        let is_student = roster.is_some_and(|one| !one.find_by(Kind::Name, student).is_empty());
+        if is_group || !is_student && by_group["number"].len() <= MAX_GROUP_NUMBER_DIGITS {
+            return Some(by_group);
+        }
+    }
+    Some(usual)
+}
+
+/// Returns whether more students than fit in a group have the same file number in `matches`.
+fn has_common_file_number(matches: &[Captures<'_>]) -> bool {
+    let mut ids_by_number: HashMap<&str, HashSet<&str>> = HashMap::new();
+    for groups in matches {
+        if let Some(number) = groups.name("file") {
+            let ids = ids_by_number.entry(number.as_str()).or_default();
+            ids.insert(&groups["id"]);
+        }
+    }
+    ids_by_number.values().any(|ids| ids.len() > MAX_GROUP_SIZE)
+}
+
+/// Returns whether the file names that match a course system's pattern look real.
+///
+/// Each student's name must contain a letter, each ID must belong to one name, and each file number
+/// to one file name. For example, `2026_12_21_anna.tar` matches Canvas's pattern, but no student is
 /// named 2026.
-fn has_plausible_matches(pattern: &Regex, names: &[String]) -> bool {
+fn are_plausible(matches: &[Captures<'_>]) -> bool {
     let mut names_by_id = HashMap::new();
-    let mut file_numbers = HashSet::new();
-    let mut has_match = false;
-    for groups in names.iter().filter_map(|name| pattern.captures(name)) {
+    let mut file_names_by_number = HashMap::new();
+    matches.iter().all(|groups| {
         let group = |key| groups.name(key).map(|group| group.as_str());
         let name = group("name");
-        let is_consistent = name.is_none_or(|name| name.contains(char::is_alphabetic))
-            && group("file").is_none_or(|number| file_numbers.insert((number, group("late"))))
-            && group("id").is_none_or(|id| *names_by_id.entry(id).or_insert(name) == name);
-        if !is_consistent {
-            return false;
-        }
-        has_match = true;
-    }
-    has_match
+        name.is_none_or(|name| name.contains(char::is_alphabetic))
+            && group("id").is_none_or(|id| *names_by_id.entry(id).or_insert(name) == name)
+            && groups.name("file").is_none_or(|number| {
+                let file_name = &groups[0][number.end()..];
+                let first = file_names_by_number.entry(number.as_str());
+                *first.or_insert(file_name) == file_name
+            })
+    })
 }
 
 /// Returns the submissions in a file or a folder that is named after its student. There is just
@@ -365,6 +411,7 @@ fn read_export(
     format: &ExportFormat,
     folder: &Path,
     mut entries: Vec<PathBuf>,
+    roster: Option<&Roster>,
     zone: &TimeZone,
 ) -> Result<Vec<Submission>> {
     let metadata = read_metadata(folder, &entries, zone)?;
@@ -377,7 +424,7 @@ fn read_export(
     let mut unexported = Vec::new();
     for path in entries {
         let name = file_name(&path);
-        let Some(groups) = format.pattern.captures(&name) else {
+        let Some(groups) = parse_name(format, &name, roster) else {
             continue;
         };
         let group = |key| groups.name(key).map_or("", |group| group.as_str());

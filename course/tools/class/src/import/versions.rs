@@ -5,9 +5,9 @@
 //! the ledger chooses among them.
 
 use crate::model::git::Commit;
-use crate::model::identifier::is_number;
+use crate::model::identifier::{Kind, is_number};
 use crate::model::lms;
-use crate::model::stable_hash::hash_contents;
+use crate::model::stable_hash::{hash_contents, hash_files};
 use crate::model::submission::{
     Contents, Submission, SubmissionTime, UNCOMMITTED_VERSION, file_name, find_clone,
     is_same_without_crlf, list_folder,
@@ -16,7 +16,6 @@ use anyhow::{Result, ensure};
 use grade::is_archive;
 use grade::lab::Lab;
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 /// How many digits of a commit's hash the ledger shows.
@@ -55,7 +54,7 @@ fn hash_attachments(paths: &[PathBuf]) -> Vec<u64> {
     let files = paths.iter().flat_map(list);
     files
         .filter(|path| path.is_file() && !may_hold_solution(path))
-        .map(|path| hash_contents(fs::read(path)))
+        .map(|path| hash_files(&[path]))
         .collect()
 }
 
@@ -68,7 +67,7 @@ fn compute_fingerprint(upload: &Submission) -> u64 {
         [path] if path.is_file() => vec![path.clone()],
         paths => list_solution_files(paths),
     };
-    hash_contents(files.iter().map(|path| fs::read(path).unwrap_or_default()))
+    hash_files(&files)
 }
 
 /// Returns an upload for each commit that changes a source file, and one for any uncommitted
@@ -199,8 +198,7 @@ struct SourceFile {
 impl SourceFile {
     fn new(unsplit: &Submission, path: &Path) -> SourceFile {
         let full_name = file_name(path);
-        let from_canvas = lms::split_canvas_name(&full_name);
-        let from_canvas = from_canvas.filter(|_| *unsplit.system == lms::CANVAS);
+        let from_canvas = split_canvas_name(unsplit, &full_name);
         let name = from_canvas.map_or(&*full_name, |(_, name)| name);
         let name = name.to_lowercase();
         let stem = name.trim_end_matches(".txt").trim_end_matches(".rs");
@@ -219,12 +217,17 @@ impl SourceFile {
 /// Returns Canvas's number for the newest file of the upload's solution. A later write-up does not
 /// make the solution newer.
 fn find_canvas_number(upload: &Submission) -> Option<i64> {
+    let files = upload.paths.iter().filter(|path| may_hold_solution(path));
+    let numbers = files.filter_map(|path| Some(split_canvas_name(upload, &file_name(path))?.0));
+    numbers.max()
+}
+
+/// If `upload` is from Canvas, returns the number and the original name of its file `name`.
+fn split_canvas_name<'a>(upload: &Submission, name: &'a str) -> Option<(i64, &'a str)> {
     if *upload.system != lms::CANVAS {
         return None;
     }
-    let files = upload.paths.iter().filter(|path| may_hold_solution(path));
-    let numbers = files.filter_map(|path| Some(lms::split_canvas_name(&file_name(path))?.0));
-    numbers.max()
+    lms::split_canvas_name(name, upload.authors.first()?.get(Kind::Name))
 }
 
 /// Lists the archives and the source files among `paths` and below them, except for build output.

@@ -28,7 +28,7 @@ pub struct CourseSystem {
     /// - `key` is the key under which the export's metadata lists the authors.
     /// - `attempt` is a number or a time that orders one student's submissions.
     /// - `late` matches if the submission is late.
-    /// - `file` is a number that no other file has.
+    /// - `file` is a number that identifies the file. A group's members may each have a copy.
     file_pattern: &'static str,
     /// Whether the ID in an exported file's name is internal to the course system. Such an ID
     /// cannot be looked up in a roster.
@@ -188,11 +188,24 @@ pub static EXPORT_FORMATS: LazyLock<Vec<ExportFormat>> = LazyLock::new(|| {
         .collect()
 });
 
-/// Splits the name of a file that Canvas exported into Canvas's number for the file and the file's
-/// original name.
-pub fn split_canvas_name(name: &str) -> Option<(i64, &str)> {
+/// Another way to read the name of a file from Canvas, in which the author is a group whose name
+/// ends in a number. `team_1_23_456_raft.rs` is then by `team_1`, and not by `team` with the ID 1.
+pub static CANVAS_NUMBERED_GROUP: LazyLock<Regex> = LazyLock::new(|| {
+    let pattern = concat!(
+        r"^(?<name>(.+?_)??(?<number>\d+))_(?<id>\d+)_",
+        r"((?<file>\d{3,})_.+|text\.html|link\.html)$"
+    );
+    Regex::new(pattern).expect("the pattern is valid")
+});
+
+/// Splits the `name` of a file that Canvas exported into Canvas's number for the file and the
+/// file's original name. `author` is the author's name within it, if it has one.
+pub fn split_canvas_name<'a>(name: &'a str, author: Option<&str>) -> Option<(i64, &'a str)> {
     let format = EXPORT_FORMATS.iter().find(|one| *one.system == CANVAS)?;
-    let number = format.pattern.captures(name)?.name("file")?;
+    let patterns = [&format.pattern, &*CANVAS_NUMBERED_GROUP].into_iter();
+    let mut readings = patterns.filter_map(|pattern| pattern.captures(name));
+    let groups = readings.find(|groups| groups.name("name").map(|one| one.as_str()) == author)?;
+    let number = groups.name("file")?;
     Some((number.as_str().parse().ok()?, &name[number.end() + 1..]))
 }
 

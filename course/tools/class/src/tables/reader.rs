@@ -84,14 +84,18 @@ fn decode(bytes: &[u8]) -> Result<String> {
     };
     text.with_context(|| {
         let valid_length = str::from_utf8(bytes).map_or_else(|e| e.valid_up_to(), str::len);
-        let line = line_number_at(bytes, valid_length);
+        let line = 1 + count_bytes(&bytes[..valid_length], find_newline(bytes));
         format!("line {line} is not UTF-8. Save the file as \"CSV UTF-8\".")
     })
 }
 
-fn line_number_at(bytes: &[u8], offset: usize) -> usize {
-    let newline = if bytes.contains(&b'\n') { b'\n' } else { b'\r' };
-    1 + bytes[..offset].iter().filter(|b| **b == newline).count()
+/// Returns the byte that ends a line in `text`.
+fn find_newline(text: &[u8]) -> u8 {
+    if text.contains(&b'\n') { b'\n' } else { b'\r' }
+}
+
+fn count_bytes(text: &[u8], wanted: u8) -> usize {
+    text.iter().filter(|&&byte| byte == wanted).count()
 }
 
 fn parse_csv(text: &str, separator: u8) -> Table {
@@ -107,11 +111,16 @@ fn parse_csv(text: &str, separator: u8) -> Table {
         .flexible(true)
         .delimiter(separator)
         .from_reader(bytes);
+    let newline = find_newline(bytes);
+    let mut line_number = 1;
+    let mut previous_start = 0;
     for record in reader.records().flatten() {
         // A record's position includes the line breaks before it.
         let offset = record.position().map_or(0, |at| at.byte() as usize);
         let breaks = bytes[offset..].iter().take_while(|b| b"\r\n".contains(b));
-        let line_number = line_number_at(bytes, offset + breaks.count());
+        let start = offset + breaks.count();
+        line_number += count_bytes(&bytes[previous_start..start], newline);
+        previous_start = start;
         // Excel can name the separator in a line of its own.
         if line_number == 1 && bytes.starts_with(b"sep=") {
             continue;

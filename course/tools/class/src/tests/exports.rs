@@ -3,6 +3,7 @@
 use super::{TWO_STUDENT_ROSTER, TestClass, assert_contains};
 use crate::cli::Arguments;
 use crate::model::lms::{COLLECTED_BY_HAND, COURSE_SYSTEMS};
+use crate::model::stable_hash::{hash_contents, hash_files};
 use clap::CommandFactory;
 use std::fs;
 
@@ -44,6 +45,9 @@ fn without_a_roster_students_are_named_after_their_accounts() {
         ("a_1_2@example.edu_3_lab3-handin.tar", "a_1_2@example.edu"),
         ("bellanna_123_4567_lab3-handin-1.tar", "bellanna_123"),
         ("bellanna_LATE_123_4567_my_1_2.tar", "bellanna_123"),
+        ("bellanna_123_4567_2026_raft.rs", "bellanna_123"),
+        ("team_1_123_4567_raft.rs", "team_1_123"),
+        ("team_1_LATE_123_4567_raft.rs", "team_1_123"),
         ("LATE_anon_x7Yz1_4567_raft.rs", "anon_x7Yz1"),
         ("bellanna_123_4567_anon_raft.rs", "bellanna_123"),
         ("Anna Bell_123_assignsubmission_file_a.tar", "Anna Bell_123"),
@@ -65,6 +69,63 @@ fn without_a_roster_students_are_named_after_their_accounts() {
     assert_eq!(students(&downloads), ["ek_7"]);
     let clones = ["lab3-anna-b/.git/HEAD", "lab3-ben/.git/HEAD"];
     assert_eq!(students(&clones), ["anna-b", "ben"]);
+}
+
+#[test]
+fn the_members_of_a_canvas_group_may_share_a_file_number() {
+    let files = [
+        "bell_1_700_raft.rs",
+        "cole_2_700_raft.rs",
+        "ek_3_701_raft.rs",
+    ];
+    assert_eq!(students(&files), ["bell_1", "cole_2", "ek_3"]);
+
+    let class = TestClass::new("Name,ID\nAnna Bell,1\nBen Cole,2\n");
+    class.submit("bellanna_1_700_raft.rs", 5);
+    class.submit("coleben_LATE_2_700_raft.rs", 5);
+    class.run_expecting_points(&[], &["5", "5"]);
+    assert_eq!(class.days_late(), ["0", "1 or more"]);
+    // Ben changed his name before the next download.
+    class.submit("colebenny_LATE_2_700_raft.rs", 5);
+    class.run(&["--list"]).unwrap();
+    assert_eq!(class.days_late()[0], "0");
+
+    let with_year = Vec::from_iter((10..21).map(|id| format!("ek_{id}_2026_lab3.tar")));
+    assert_eq!(students(&with_year)[0], "ek_10_2026_lab3");
+}
+
+#[test]
+fn the_name_of_a_canvas_group_may_end_in_a_number() {
+    for group in ["Team_1", "Lab_2027", "12"] {
+        let rows = format!("Anna Bell,1,\nBen Cole,202,{group}\nCy Dunn,203,{group}\n");
+        let class = TestClass::new(&format!("Name,ID,Group\n{rows}"));
+        let name = group.to_lowercase();
+        class.submit("bellanna_1_699_2026_raft.rs", 1);
+        class.submit(&format!("{name}_202_700_raft.rs"), 7);
+        class.submit(&format!("{name}_202_701_raft.rs"), 5);
+        class.run_expecting_points(&["--attempt", "latest"], &["1", "5", "5"]);
+    }
+}
+
+#[test]
+fn reading_files_piece_by_piece_does_not_change_their_hash() {
+    let class = TestClass::new("");
+    let long = "0123456789".repeat(10_001);
+    class.write("long", &long);
+    class.write("short", "abc");
+    let paths = ["long", "missing", "short"].map(|name| class.path(name));
+    assert_eq!(hash_files(&paths), hash_contents([&long, "", "abc"]));
+}
+
+#[test]
+fn brightspace_is_told_to_accept_extra_credit() {
+    let header = "Username,Lab 3A Points Grade <Numeric MaxPoints:45>,End-of-Line Indicator";
+    let class = TestClass::with_files(&format!("{header}\n#abell,,#\n"), &["abell.tar"]);
+    let list = |args: &str| class.run_exactly(&Vec::from_iter(args.split(' '))).unwrap();
+    let output = list("--roster @roster.csv --list -- --part 3A");
+    assert_contains(&output, "Can Exceed");
+    let output = list("--roster @roster.csv --list --out-of 45 -- --part 3A");
+    assert!(!output.contains("Can Exceed"), "{output}");
 }
 
 #[test]
