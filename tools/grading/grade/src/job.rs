@@ -180,7 +180,7 @@ impl GradingJob {
         let Some(solution) = self.read_and_check_submission(path)? else {
             return Ok(());
         };
-        let build_monitor = ContentionMonitor::start();
+        let job_monitor = ContentionMonitor::start();
         let binaries = match self.build_solution(&solution)? {
             Ok(binaries) => binaries,
             Err(reason) => {
@@ -208,12 +208,11 @@ impl GradingJob {
             scratch_root: self.work_dir.root(),
             user: self.test_user,
         };
-        let build_contention = build_monitor.describe_contention();
         let runners = TestRunners {
             lab_tests: runner_for(&binaries.tests),
             hidden_tests: binaries.hidden_tests.as_deref().map(runner_for),
         };
-        self.run_tests(&runners, build_contention)?;
+        self.run_tests(&runners, &job_monitor)?;
 
         if let Some(duration) = self.options.hunt_duration()
             && let Some(binary) = &binaries.hunt

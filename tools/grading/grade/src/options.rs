@@ -402,7 +402,7 @@ impl Options {
     /// an autograder gets `--minimal` when it is built. The minimal handout has no part 2D.
     pub fn is_full_handout(&self) -> bool {
         let could_be_minimal =
-            self.workspace.join(MINIMAL_HANDOUT_DIR).exists() && self.lab_part() != LabPart::Lab2D;
+            self.workspace.join(MINIMAL_HANDOUT_DIR).exists() && self.part != LabPart::Lab2D;
         self.full_handout || !(self.minimal || could_be_minimal)
     }
 

@@ -58,15 +58,6 @@ pub struct TestRunner<'a> {
 }
 
 impl TestRunner<'_> {
-    /// Checks whether this machine allows enough threads for a correct solution to run in real
-    /// time. If it does not, returns a phrase that states the limit.
-    pub fn describe_low_thread_limit(&self) -> Option<String> {
-        let system_limit = procfs::process_headroom(self.uid_that_runs_tests()).unwrap_or(u64::MAX);
-        let limit = system_limit.min(self.options.processes);
-        (limit < MIN_REAL_TIME_THREAD_LIMIT)
-            .then(|| format!("a test may use only {limit} processes and threads here"))
-    }
-
     /// Checks whether the machine may have caused `failure`, in a process that printed `output`. If
     /// so, returns a phrase that completes "it failed while ...".
     pub fn describe_machine_cause(
@@ -296,29 +287,6 @@ fn has_too_few_rpcs(lab: Lab, stats: &PassedLine) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::parse_test_command_line;
-
-    #[test]
-    fn reports_a_thread_limit_below_300() {
-        const UNUSED_UID: u32 = 64100;
-        let describe = |args: &str| {
-            let runner = TestRunner {
-                options: &parse_test_command_line(args),
-                workspace: Path::new(""),
-                binary: Path::new(""),
-                scratch_root: Path::new(""),
-                user: Some(UNUSED_UID),
-            };
-            runner.describe_low_thread_limit()
-        };
-        let message = describe("--processes 100").unwrap();
-        assert!(message.starts_with("a test may use only 100 processes"));
-        assert!(describe("--processes 299").is_some());
-        // The default is enough, unless this machine has a lower limit of its own.
-        let headroom = procfs::process_headroom(UNUSED_UID);
-        let is_machine_limited = headroom.is_some_and(|n| n < MIN_REAL_TIME_THREAD_LIMIT);
-        assert_eq!(describe("").is_some(), is_machine_limited);
-    }
 
     #[test]
     fn too_few_rpcs_request_a_review_but_lab_2_may_batch() {

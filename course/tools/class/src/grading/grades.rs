@@ -78,18 +78,25 @@ impl GradingScheme {
     }
 
     /// Returns advice for the instructor if full marks do not equal the grade book's maximum, or if
-    /// the grade book would reject extra credit.
+    /// the grade book would reject or drop extra credit.
     pub fn describe_scale_mismatch(&self, grade_book: &GradeBook<'_>) -> Option<String> {
-        let max_grade = grade_book.max_grade()?;
+        let stated_maximum = grade_book.max_grade();
+        let max_grade = stated_maximum.unwrap_or(self.new_column_maximum);
         let full_grade = self.scale(self.full_marks);
-        if full_grade != max_grade && self.full_marks > 0.0 {
+        if stated_maximum.is_some() && full_grade != max_grade && self.full_marks > 0.0 {
             return Some(format!(
                 "The grade book's maximum is {max_grade}, but full marks earn {full_grade}. To \
                  scale them, pass --full-marks {max_grade}."
             ));
         }
-        let is_rejected = grade_book.rejects_grades_above_maximum()
-            && self.to_grade(self.points_with_extra_credit) > max_grade;
+        let can_exceed = self.to_grade(self.points_with_extra_credit) > max_grade;
+        if can_exceed && grade_book.caps_grades_at_maximum() {
+            return Some(format!(
+                "Brightspace drops extra credit above {max_grade}, unless you select \"Can \
+                 Exceed\" for the grade item."
+            ));
+        }
+        let is_rejected = can_exceed && grade_book.rejects_grades_above_maximum();
         is_rejected.then(|| {
             format!(
                 "Moodle rejects extra credit above the maximum. To cap it, pass --full-marks \

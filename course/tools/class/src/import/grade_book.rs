@@ -145,6 +145,11 @@ impl<'a> GradeBook<'a> {
         self.column.is_some_and(|c| max_grade_column == Some(c + 1))
     }
 
+    /// Returns whether the grades go to Brightspace, which by default caps them at the maximum.
+    pub fn caps_grades_at_maximum(&self) -> bool {
+        self.brightspace_end_column().is_some()
+    }
+
     /// Returns whether Moodle refuses to change the student's grade.
     pub fn is_locked(&self, student: usize) -> bool {
         let column = self.roster.layout.moodle_max_grade_column;

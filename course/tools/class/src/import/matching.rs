@@ -63,7 +63,11 @@ impl<'a> Class<'a> {
         if let Some(roster) = self.roster {
             return roster.find(text);
         }
-        if let Some(index) = self.members.iter().position(|member| member.name == text) {
+        // Without a roster, the members are sorted by name.
+        if let Ok(index) = self
+            .members
+            .binary_search_by_key(&text, |member| &member.name)
+        {
             return vec![index];
         }
         let name = normalize_name(text);

@@ -3,10 +3,10 @@
 use crate::import::autolab_table;
 use crate::import::columns::RosterLayout;
 use crate::import::moodle;
+use crate::model::Index;
 use crate::model::identifier::{
-    Identifier, Kind, is_same_number, name_spellings, normalize_id, normalize_name, to_file_name,
+    Identifier, Kind, is_number, name_spellings, normalize_id, normalize_name, to_file_name,
 };
-use crate::model::indexes_where;
 use crate::model::lms::RosterColumn;
 use crate::tables::reader::{Table, cell, parse_table};
 use anyhow::{Context, Result, ensure};
@@ -45,13 +45,42 @@ impl Student {
     }
 
     fn is_duplicate_of(&self, other: &Student) -> bool {
-        !self.identifiers.is_empty()
-            && self.identifiers == other.identifiers
-            && self.name_spellings == other.name_spellings
+        self.identifiers == other.identifiers && self.name_spellings == other.name_spellings
+    }
+
+    /// Returns the keys under which the roster finds this student.
+    fn list_keys(&self) -> Vec<Key> {
+        let mut keys = vec![Key::UniqueName(self.name.clone())];
+        keys.extend(self.name_spellings.iter().cloned().map(Key::Spelling));
+        keys.extend((!self.group.is_empty()).then(|| Key::Group(self.group.clone())));
+        for Identifier { kind, text } in &self.identifiers {
+            for kind in [*kind, Kind::Any] {
+                keys.push(Key::Identifier(kind, text.clone()));
+                keys.extend(Key::from_number(kind, text));
+            }
+        }
+        keys
     }
 
     fn identifying_value_count(&self) -> usize {
         self.identifiers.len() + self.name_spellings.len()
+    }
+}
+
+/// Something by which a student can be looked up.
+#[derive(PartialEq, Eq, Hash)]
+enum Key {
+    UniqueName(String),
+    Spelling(String),
+    Group(String),
+    Identifier(Kind, String),
+    /// An identifier without its leading zeros, which a spreadsheet may have dropped.
+    Number(Kind, String),
+}
+
+impl Key {
+    fn from_number(kind: Kind, text: &str) -> Option<Key> {
+        is_number(text).then(|| Key::Number(kind, text.trim_start_matches('0').to_string()))
     }
 }
 
@@ -60,6 +89,7 @@ pub struct Roster {
     pub students: Vec<Student>,
     pub table: Table,
     pub layout: RosterLayout,
+    index: Index<Key>,
 }
 
 impl Roster {
@@ -82,18 +112,25 @@ impl Roster {
             autolab_table::decode_entities(&mut table.rows, header_row);
         }
         let mut students: Vec<Student> = Vec::new();
+        let mut positions_by_identifiers: HashMap<Vec<String>, Vec<usize>> = HashMap::new();
         for index in layout.header_row.map_or(0, |index| index + 1)..table.rows.len() {
             let Some(student) = parse_student(&table.rows[index], index, &layout) else {
                 continue;
             };
             // A student who is in two sections may be listed twice.
-            match students.iter().find(|other| student.is_duplicate_of(other)) {
+            let texts = student.identifiers.iter().map(|one| one.text.clone());
+            let similar = positions_by_identifiers.entry(texts.collect()).or_default();
+            let mut others = similar.iter().map(|&position| &students[position]);
+            match others.find(|other| student.is_duplicate_of(other)) {
                 Some(first) => ensure!(
                     first.group == student.group,
                     "it lists {} in two groups. Delete one of the rows.",
                     student.name
                 ),
-                None => students.push(student),
+                None => {
+                    similar.extend((!student.identifiers.is_empty()).then_some(students.len()));
+                    students.push(student);
+                }
             }
         }
         // A single word below rows with more information is a label such as "Total".
@@ -108,6 +145,7 @@ impl Roster {
         derive_logins_from_emails(&mut students);
         make_names_unique(&mut students);
         Ok(Roster {
+            index: Index::new(&students, Student::list_keys),
             students,
             table,
             layout,
@@ -116,38 +154,38 @@ impl Roster {
 
     /// Finds the students with this name, email address, login or ID.
     pub fn find(&self, text: &str) -> Vec<usize> {
-        match self.students.iter().position(|one| one.name == text) {
+        match self.position(text) {
             Some(index) => vec![index],
             None => self.find_by(Kind::Any, text),
         }
     }
 
+    /// Finds the student who has exactly this [`Student::name`].
+    pub fn position(&self, name: &str) -> Option<usize> {
+        let key = Key::UniqueName(name.to_string());
+        self.index.get(&key).first().copied()
+    }
+
     /// Finds the students who have this identifier.
     pub fn find_by(&self, kind: Kind, text: &str) -> Vec<usize> {
-        let name = normalize_name(text);
         let id = normalize_id(text);
-        let has_id = |student: &Student, is_equal: fn(&str, &str) -> bool| {
-            let mut identifiers = student.identifiers.iter();
-            identifiers
-                .any(|own| (kind == own.kind || kind == Kind::Any) && is_equal(&own.text, &id))
-        };
-        let can_be_name = matches!(kind, Kind::Name | Kind::Any);
-        let exact = indexes_where(&self.students, |student| {
-            can_be_name && student.name_spellings.contains(&name) || has_id(student, |a, b| a == b)
-        });
-        if exact.is_empty() {
-            indexes_where(&self.students, |student| has_id(student, is_same_number))
-        } else {
-            exact
+        let number = Key::from_number(kind, &id);
+        let mut found = self.index.get(&Key::Identifier(kind, id)).to_vec();
+        if matches!(kind, Kind::Name | Kind::Any) {
+            found.extend(self.index.get(&Key::Spelling(normalize_name(text))));
         }
+        if let Some(number) = number.filter(|_| found.is_empty()) {
+            found.extend(self.index.get(&number));
+        }
+        found.sort();
+        found.dedup();
+        found
     }
 
     /// Finds the members of the group with this name.
     pub fn find_group(&self, name: &str) -> Vec<usize> {
-        let name = normalize_group_name(name);
-        indexes_where(&self.students, |student| {
-            !name.is_empty() && student.group == name
-        })
+        let key = Key::Group(normalize_group_name(name));
+        self.index.get(&key).to_vec()
     }
 
     /// Returns whether `name` matches a student or a group on the roster.

@@ -13,6 +13,7 @@ use crate::ledger::corrections_table::{
 };
 use crate::ledger::journal::{CorrectionLineRecord, Journal};
 use crate::ledger::snapshots::Snapshots;
+use crate::model::Index;
 use crate::model::indexes_where;
 use crate::model::lateness::LatePolicy;
 use crate::model::submission::{LazyContents, Submission, relative_path};
@@ -183,6 +184,11 @@ impl Corrections {
         semantics: CorrectionSemantics,
     ) -> Result<Corrections> {
         let mut corrections = Corrections::default();
+        // Editors and file systems encode accents in different ways.
+        let uploads_by_name = Index::new(data.submissions, |upload| {
+            let path = relative_path(upload.main_path(), data.folder);
+            [upload.display_path(data.folder), path].map(|name| name.nfc().collect())
+        });
         for number in table.skipped_line_numbers() {
             corrections.add_notice(number, "it is ignored, because it is above the header");
         }
@@ -198,7 +204,8 @@ impl Corrections {
                 continue;
             }
             let context = || describe_correction_line(line.number);
-            let cells = ParsedLine::parse(&line, data, journal, &seen).with_context(context)?;
+            let cells = ParsedLine::parse(&line, data, &uploads_by_name, journal, &seen)
+                .with_context(context)?;
             if let Some(name) = line.get("student")
                 && cells.students.as_ref().is_some_and(Vec::is_empty)
                 && !name.eq_ignore_ascii_case(NO_STUDENT)
@@ -381,6 +388,7 @@ impl ParsedLine {
     fn parse(
         line: &Line<'_>,
         data: &ClassData<'_>,
+        uploads_by_name: &Index<String>,
         journal: &Journal,
         seen: &CorrectionLineRecord,
     ) -> Result<ParsedLine> {
@@ -390,7 +398,9 @@ impl ParsedLine {
             |text: &str| parse_number(text).context("expected a number of points, such as -2.5");
         Ok(ParsedLine {
             students: parse_cell(line, "student", find_students)?,
-            file: parse_cell(line, "file", |text| find_uploads(text, data, seen))?,
+            file: parse_cell(line, "file", |text| {
+                find_uploads(text, data, uploads_by_name, seen)
+            })?,
             owners: parse_cell(line, "owner", find_students)?,
             counts: parse_cell(line, "counts", parse_yes_or_no)?,
             days_late: parse_corrected(line, journal, "days late", parse_days)?,
@@ -456,17 +466,13 @@ fn parse_corrected<T>(
 fn find_uploads(
     file: &str,
     data: &ClassData<'_>,
+    uploads_by_name: &Index<String>,
     seen: &CorrectionLineRecord,
 ) -> Result<MatchingUploads> {
     let uploads = data.submissions;
     let folder = data.folder;
-    // Editors and file systems encode accents in different ways.
-    let is_file = |name: String| name.nfc().eq(file.nfc());
-    let is_listed = |upload: &Submission| {
-        is_file(upload.display_path(folder)) || is_file(relative_path(upload.main_path(), folder))
-    };
     let path = folder.join(file);
-    let mut named = indexes_where(uploads, is_listed);
+    let mut named = uploads_by_name.get(&String::from_iter(file.nfc())).to_vec();
     if named.is_empty() {
         named = indexes_where(uploads, |upload| upload.has_path(&path));
     }

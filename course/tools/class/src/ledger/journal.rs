@@ -6,6 +6,7 @@
 
 use crate::import::moodle;
 use crate::import::roster::Roster;
+use crate::model::Index;
 use crate::model::identifier::{Author, Identifier, normalize_id, normalize_name};
 use crate::model::lateness::{LatenessFinding, TimeLimits};
 use crate::model::lms::{self, COURSE_SYSTEMS};
@@ -14,7 +15,7 @@ use crate::model::submission::{
 };
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::mem;
 use std::path::Path;
 
@@ -212,21 +213,32 @@ impl Journal {
     /// missing.
     pub fn identify_uploads(&mut self, uploads: &mut Vec<Submission>, folder: &Path) {
         let seen = self.uploads.iter().filter(|one| one.fingerprint.is_some());
-        let mut gone: Vec<Submission> = seen.map(|one| one.to_missing_submission(folder)).collect();
+        let earlier = Vec::from_iter(seen.map(|one| one.to_missing_submission(folder)));
+        let by_fingerprint = Index::new(&earlier, |old| [old.identity.fingerprint]);
+        let by_path = Index::new(&earlier, |old| [old.main_path().to_path_buf()]);
+        let mut unmatched = Vec::from_iter(earlier.into_iter().map(Some));
         let (mut present, mut mentioned): (Vec<_>, Vec<_>) = mem::take(uploads)
             .into_iter()
             .partition(|upload| !upload.is_missing());
-        for is_same in [has_same_path, was_moved] {
+        for has_moved in [false, true] {
             let mut unidentified: Vec<&mut Submission> = present.iter_mut().collect();
             unidentified.retain(|upload| upload.identity.serial == 0);
             // Of two equal files, the earlier upload is `a.tar`, and its copy is `a (1).tar`.
             unidentified.sort_by_key(|upload| upload.main_path().as_os_str().len());
             for upload in unidentified {
-                let is_match = |old: &Submission| {
+                let (candidates, is_same): (_, fn(&Submission, &Submission) -> bool) = if has_moved
+                {
+                    (by_fingerprint.get(&upload.identity.fingerprint), was_moved)
+                } else {
+                    (by_path.get(upload.main_path()), has_same_path)
+                };
+                let is_match = |old: &mut Submission| {
                     old.identity.fingerprint == upload.identity.fingerprint && is_same(old, upload)
                 };
-                if let Some(index) = gone.iter().position(is_match) {
-                    let old = gone.remove(index);
+                if let Some(old) = candidates
+                    .iter()
+                    .find_map(|&i| unmatched[i].take_if(is_match))
+                {
                     upload.identity = old.identity;
                     // Autolab's grade export and Gradescope's metadata describe only a student's
                     // current upload.
@@ -247,13 +259,13 @@ impl Journal {
             }
             upload.identity.last_run = self.run;
         }
+        let mut gone = Vec::from_iter(unmatched.into_iter().flatten());
+        let by_path = Index::new(&present, |new| [new.main_path()]);
         for old in &mut gone {
             // A name without a version would also refer to each commit that is now at this path.
-            let takes_name = |new: &Submission| {
-                has_same_path(old, new)
-                    || old.version.is_none() && old.main_path() == new.main_path()
-            };
-            if present.iter().any(takes_name) {
+            let takes_name =
+                |&i: &usize| old.version.is_none() || old.version == present[i].version;
+            if by_path.get(old.main_path()).iter().any(takes_name) {
                 old.version = Some(format!("replaced-{}", old.identity.serial));
             }
         }
@@ -261,43 +273,49 @@ impl Journal {
         uploads.extend(gone);
 
         // The metadata may mention an upload that another download contained.
+        let by_account = Index::new(&*uploads, |upload| [upload.account.clone()]);
         mentioned.retain(|mention| {
-            let is_mentioned = |upload: &&mut Submission| {
-                upload.has_same_account(mention)
+            let is_mentioned = |&&id: &&usize| {
+                uploads[id].has_same_account(mention)
                     && mention.time.is_some()
-                    && upload.timestamp().map(Timestamp::as_second)
+                    && uploads[id].timestamp().map(Timestamp::as_second)
                         == mention.timestamp().map(Timestamp::as_second)
             };
-            let Some(known) = uploads.iter_mut().find(is_mentioned) else {
+            let Some(&known) = by_account.get(&mention.account).iter().find(is_mentioned) else {
                 return true;
             };
-            known.is_inactive = mention.is_inactive;
+            uploads[known].is_inactive = mention.is_inactive;
             false
         });
-        for mention in mentioned {
-            self.add_missing_upload(uploads, mention, folder);
-        }
+        self.add_missing_uploads(uploads, mentioned, folder);
     }
 
-    /// Adds `new`, a placeholder for an upload whose files were never downloaded, to `uploads`.
-    /// Does nothing if they already include one with the same path.
-    pub fn add_missing_upload(
+    /// Adds the `placeholders` for uploads whose files were never downloaded to `uploads`. Skips
+    /// each one whose path they already include.
+    pub fn add_missing_uploads(
         &mut self,
         uploads: &mut Vec<Submission>,
-        mut new: Submission,
+        placeholders: Vec<Submission>,
         folder: &Path,
     ) {
-        if uploads.iter().any(|upload| has_same_path(upload, &new)) {
-            return;
+        let to_name = |one: &Submission| (one.main_path().to_path_buf(), one.version.clone());
+        let mut names: HashSet<_> = uploads.iter().map(to_name).collect();
+        let earlier = Index::new(&self.uploads, |old| {
+            old.fingerprint.is_none().then(|| old.path.clone())
+        });
+        for mut new in placeholders {
+            if !names.insert(to_name(&new)) {
+                continue;
+            }
+            match earlier.get(&relative_path(new.main_path(), folder)).first() {
+                Some(&old) => {
+                    new.identity = self.uploads[old].to_missing_submission(folder).identity
+                }
+                None => self.assign_identity(&mut new),
+            }
+            new.identity.last_run = self.run;
+            uploads.push(new);
         }
-        let path = relative_path(new.main_path(), folder);
-        let is_same = |old: &&UploadRecord| old.fingerprint.is_none() && old.path == path;
-        match self.uploads.iter().find(is_same) {
-            Some(old) => new.identity = old.to_missing_submission(folder).identity,
-            None => self.assign_identity(&mut new),
-        }
-        new.identity.last_run = self.run;
-        uploads.push(new);
     }
 
     fn assign_identity(&mut self, upload: &mut Submission) {
@@ -332,7 +350,7 @@ impl Journal {
         roster: &Roster,
     ) -> BTreeMap<String, T> {
         for name in Vec::from_iter(by_name.keys().cloned()) {
-            if roster.students.iter().any(|student| student.name == name) {
+            if roster.position(&name).is_some() {
                 continue;
             }
             let identifiers = self
@@ -382,6 +400,7 @@ impl Journal {
     /// Updates the journal to match the current lines of `corrections.csv`, which have these
     /// `keys`. New lines are recorded as first seen in `run`, and deleted lines are forgotten.
     pub fn record_correction_lines(&mut self, keys: Vec<String>, run: u32, is_legacy: bool) {
+        let keys = BTreeSet::from_iter(keys);
         self.lines.retain(|key, _| keys.contains(key));
         for key in keys {
             self.lines.entry(key).or_insert(CorrectionLineRecord {

@@ -18,6 +18,8 @@ use jiff::{Span, ZonedDateTime};
 pub struct LatenessFinder<'a> {
     pub data: &'a ClassData<'a>,
     pub corrections: &'a Corrections,
+    /// The `days late` corrections about the student or the student's uploads, in order.
+    pub days_late: Vec<&'a DaysLateCorrection>,
     pub student: usize,
     pub lab: Lab,
     /// How late the course system counts the student's last upload.
@@ -32,16 +34,15 @@ impl LatenessFinder<'_> {
     /// This also records in the `journal` which uploads each `days late` correction applies to, so
     /// that later runs do not apply the correction to newer uploads.
     pub fn set_lateness(&self, attempts: &mut [Attempt], journal: &mut Journal) {
-        for line in &self.corrections.days_late {
+        for line in &self.days_late {
             let targets = match &line.subject {
                 DaysLateTarget::File(file) => {
                     self.find_attempts_for_file_correction(attempts, file)
                 }
-                DaysLateTarget::Student { student, key } if *student == self.student => {
+                DaysLateTarget::Student { key, .. } => {
                     let seen = journal.lines.entry(key.clone()).or_default();
                     self.find_attempts_for_student_correction(attempts, line, seen)
                 }
-                DaysLateTarget::Student { .. } => continue,
             };
             for index in targets {
                 attempts[index].corrected_days_late = Some(line.days.clone());

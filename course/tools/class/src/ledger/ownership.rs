@@ -5,25 +5,45 @@ use crate::import::matching::AuthorClaim;
 use crate::ledger::corrections::{
     ClassData, Corrections, OwnerAssignment, describe_correction_line,
 };
-use crate::model::lms;
+use crate::model::{Index, lms};
+use std::collections::{BTreeSet, HashSet};
 
 /// Which students own each upload, with the instructor's corrections applied.
 pub struct Ownership<'a> {
     data: &'a ClassData<'a>,
-    corrections: &'a Corrections,
     /// For each upload, the correction line that names its owners, if there is one.
     assignments: Vec<Option<&'a OwnerAssignment>>,
+    /// The students to whom those lines give an upload.
+    assigned_students: HashSet<usize>,
 }
 
 impl<'a> Ownership<'a> {
     pub fn new(data: &'a ClassData<'a>, corrections: &'a Corrections) -> Ownership<'a> {
         let mut ownership = Ownership {
             data,
-            corrections,
             assignments: Vec::new(),
+            assigned_students: HashSet::new(),
         };
-        let ids = 0..data.submissions.len();
-        ownership.assignments = ids.map(|id| ownership.find_assignment(id)).collect();
+        let list_named = |line: &'a OwnerAssignment| {
+            let ids = line.file.existing_when_written.iter();
+            let ids = ids.chain(&line.file.arrived_later);
+            ids.map(|&id| &data.submissions[id])
+        };
+        let all = &corrections.assignments;
+        let by_account = Index::new(all, |line| list_named(line).map(|one| one.account.as_str()));
+        let by_entry = Index::new(all, |line| {
+            list_named(line).map(|one| one.containing_entry())
+        });
+        for (id, upload) in data.submissions.iter().enumerate() {
+            let mut related = BTreeSet::from_iter(by_account.get(upload.account.as_str()));
+            related.extend(by_entry.get(upload.containing_entry()));
+            let lines = Vec::from_iter(related.into_iter().map(|&line| &all[line]));
+            let assignment = ownership.find_assignment(id, &lines);
+            ownership.assignments.push(assignment);
+        }
+        for assignment in ownership.assignments.iter().flatten() {
+            ownership.assigned_students.extend(&assignment.students);
+        }
         ownership
     }
 
@@ -31,11 +51,15 @@ impl<'a> Ownership<'a> {
         self.assignments[id]
     }
 
-    /// Returns the correction that decides who owns upload `id`. A line that names the upload
+    /// Returns which of the `lines` decides who owns upload `id`. A line that names the upload
     /// itself takes precedence over one that names another upload from the same account. Otherwise,
     /// the last line wins.
-    fn find_assignment(&self, id: usize) -> Option<&'a OwnerAssignment> {
-        let lines = self.corrections.assignments.iter().rev();
+    fn find_assignment(
+        &self,
+        id: usize,
+        lines: &[&'a OwnerAssignment],
+    ) -> Option<&'a OwnerAssignment> {
+        let lines = lines.iter().copied().rev();
         let own = lines
             .clone()
             .find(|line| line.file.existing_when_written.contains(&id));
@@ -86,14 +110,10 @@ impl<'a> Ownership<'a> {
             return self.data.claims[id].clone();
         }
         // Drop an uncertain claim if a correction assigned another upload to its student.
-        let is_plausible =
-            |claim: &&AuthorClaim| claim.is_certain || !self.has_assignment(claim.student);
+        let is_plausible = |claim: &&AuthorClaim| {
+            claim.is_certain || !self.assigned_students.contains(&claim.student)
+        };
         let claims = self.data.claims[id].iter();
         claims.filter(is_plausible).cloned().collect()
-    }
-
-    fn has_assignment(&self, student: usize) -> bool {
-        let mut assignments = self.assignments.iter().flatten();
-        assignments.any(|assignment| assignment.students.contains(&student))
     }
 }

@@ -9,8 +9,8 @@ use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::choice::{Choice, ChoiceOptions, UploadChooser};
 use crate::ledger::corrections::{
-    ClassData, Corrections, OwnerAssignment, StudentCorrections, UploadVerdict,
-    describe_correction_line,
+    ClassData, Corrections, DaysLateCorrection, DaysLateTarget, OwnerAssignment,
+    StudentCorrections, UploadVerdict, describe_correction_line,
 };
 use crate::ledger::doubt::{Doubt, Reading};
 use crate::ledger::journal::Journal;
@@ -19,11 +19,12 @@ use crate::ledger::ownership::Ownership;
 use crate::ledger::recorded_lateness::{AutolabFormula, read_stated_lateness};
 use crate::ledger::repeats::rule_out_uploads_without_solution;
 use crate::ledger::staff_commits::Staff;
+use crate::model::Index;
 use crate::model::lateness::{Lateness, LatenessFinding};
 use crate::model::lms;
 use crate::model::submission::Submission;
 use std::cmp::Reverse;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// The table of all uploads. It says who made each one, how late it is, and whether it is graded.
 #[derive(Default)]
@@ -133,11 +134,24 @@ impl Ledger {
     ) -> Ledger {
         let ownership = Ownership::new(data, corrections);
         let ids = 0..data.submissions.len();
+        let claims = Vec::from_iter(ids.map(|id| ownership.claims(id)));
         let builder = LedgerBuilder {
             data,
             corrections,
             options,
-            claims: ids.map(|id| ownership.claims(id)).collect(),
+            uploads_by_student: Index::new(&claims, |all| all.iter().map(|claim| claim.student)),
+            claims,
+            verdicts_by_upload: Index::new(&corrections.verdicts, |line| {
+                line.file.existing_when_written.clone()
+            }),
+            days_late_by_upload: Index::new(&corrections.days_late, |line| match &line.subject {
+                DaysLateTarget::File(file) => file.existing_when_written.clone(),
+                DaysLateTarget::Student { .. } => Vec::new(),
+            }),
+            days_late_by_student: Index::new(&corrections.days_late, |line| match line.subject {
+                DaysLateTarget::File(_) => None,
+                DaysLateTarget::Student { student, .. } => Some(student),
+            }),
             ownership,
             staff: Staff::find(data.submissions),
         };
@@ -198,6 +212,10 @@ struct LedgerBuilder<'a> {
     /// For each submission, the students who made it or may have made it, with the instructor's
     /// corrections applied.
     claims: Vec<Vec<AuthorClaim>>,
+    uploads_by_student: Index<usize>,
+    verdicts_by_upload: Index<usize>,
+    days_late_by_upload: Index<usize>,
+    days_late_by_student: Index<usize>,
     staff: Staff<'a>,
 }
 
@@ -228,6 +246,7 @@ impl LedgerBuilder<'_> {
         let lateness_finder = LatenessFinder {
             data: self.data,
             corrections: self.corrections,
+            days_late: self.list_days_late(student),
             student,
             lab,
             stated: grade_book.and_then(|book| read_stated_lateness(book, student, policy)),
@@ -299,11 +318,31 @@ impl LedgerBuilder<'_> {
         record
     }
 
+    /// Returns the `days late` corrections about the student or the student's uploads, in order.
+    fn list_days_late(&self, student: usize) -> Vec<&DaysLateCorrection> {
+        let mut lines = BTreeSet::from_iter(self.days_late_by_student.get(&student));
+        for id in self.uploads_by_student.get(&student) {
+            lines.extend(self.days_late_by_upload.get(id));
+        }
+        let lines = lines.into_iter();
+        lines
+            .map(|&line| &self.corrections.days_late[line])
+            .collect()
+    }
+
+    /// Returns the verdicts about upload `id`, the last one first.
+    fn list_verdicts(&self, id: usize) -> impl Iterator<Item = &UploadVerdict> {
+        let lines = self.verdicts_by_upload.get(&id).iter().rev();
+        lines.map(|&line| &self.corrections.verdicts[line])
+    }
+
     /// Returns the student's attempts, newest first. Their lateness is not filled in yet.
     fn collect_attempts(&self, student: usize) -> Vec<Attempt> {
         let mut attempts = Vec::new();
-        for (id, claims) in self.claims.iter().enumerate() {
-            if let Some(claim) = claims.iter().find(|claim| claim.student == student)
+        for &id in self.uploads_by_student.get(&student) {
+            if let Some(claim) = self.claims[id]
+                .iter()
+                .find(|claim| claim.student == student)
                 && !self.data.snapshots.contains(id)
             {
                 attempts.push(self.build_attempt(id, claim));
@@ -331,13 +370,7 @@ impl LedgerBuilder<'_> {
         let is_for_student = |verdict: &&UploadVerdict| {
             verdict.students.is_empty() || verdict.students.contains(&claim.student)
         };
-        let mut verdicts = self
-            .corrections
-            .verdicts
-            .iter()
-            .rev()
-            .filter(is_for_student);
-        let verdict = verdicts.find(|one| one.file.existing_when_written.contains(&id));
+        let verdict = self.list_verdicts(id).find(is_for_student);
         let status = class
             .roster
             .and_then(|roster| roster.students[claim.student].moodle_status.as_ref());
@@ -398,13 +431,13 @@ impl LedgerBuilder<'_> {
 
     fn list_unowned(&self) -> Vec<UnownedSubmission> {
         let folder = self.data.folder;
-        let mut unowned: Vec<UnownedSubmission> = Vec::new();
+        let mut unowned = Vec::new();
+        let mut reported_accounts = HashSet::new();
         for (id, submission) in self.data.submissions.iter().enumerate() {
             if !self.claims[id].is_empty() || self.data.snapshots.contains(id) {
                 continue;
             }
-            let mut verdicts = self.corrections.verdicts.iter().rev();
-            let verdict = verdicts.find(|verdict| verdict.file.existing_when_written.contains(&id));
+            let verdict = self.list_verdicts(id).next();
             let verdict_line = verdict.filter(|one| !one.counts).map(|one| one.line);
             let discarding_line = verdict_line.or(self.ownership.assignment(id).map(|a| a.line));
             let source = match discarding_line {
@@ -415,16 +448,11 @@ impl LedgerBuilder<'_> {
                 }
                 None => "the students with this name have other submissions".to_string(),
             };
-            let stands_for_it = |other: &UnownedSubmission| {
-                let is_same_source = *submission.system != lms::COLLECTED_BY_HAND
-                    || submission.containing_entry() == other.submission.containing_entry();
-                other.is_reported
-                    && is_same_source
-                    && submission.has_same_account(&other.submission)
-            };
+            let is_by_hand = *submission.system == lms::COLLECTED_BY_HAND;
+            let entry = is_by_hand.then(|| submission.containing_entry());
             let is_reported = discarding_line.is_none()
                 && !submission.is_missing()
-                && !unowned.iter().any(stands_for_it);
+                && reported_accounts.insert((submission.system.name, &submission.account, entry));
             unowned.push(UnownedSubmission {
                 submission: submission.clone(),
                 file: submission.display_path(folder),

@@ -9,7 +9,9 @@ use crate::import::autolab_export::{AutolabGradeExport, autolab_account_email};
 use crate::import::matching::Class;
 use crate::import::roster::Roster;
 use crate::ledger::journal::{Journal, RosterTimeRecord};
+use crate::model::Index;
 use crate::model::identifier::{normalize_id, to_file_name};
+use crate::model::indexes_where;
 use crate::model::lateness::{Lateness, LatenessFinding};
 use crate::model::lms;
 use crate::model::submission::{Submission, SubmissionTime};
@@ -38,6 +40,10 @@ pub fn reconcile_with_roster(
     };
     let export = AutolabGradeExport::from_roster(roster);
     let claims = class.match_submissions(uploads);
+    let by_student = Index::new(&claims, |claims| claims.iter().map(|claim| claim.student));
+    let by_email = Index::new(&*uploads, autolab_account_email);
+    let unmatched = indexes_where(&claims, Vec::is_empty);
+    let mut placeholders = Vec::new();
     for (index, student) in roster.students.iter().enumerate() {
         let time = read_upload_time(roster, index);
         let system = match export {
@@ -45,13 +51,12 @@ pub fn reconcile_with_roster(
             _ if time.is_some() => &lms::MOODLE,
             _ => continue,
         };
-        let is_own = |id: &usize| claims[*id].iter().any(|claim| claim.student == index);
-        let mut own: Vec<usize> = (0..claims.len()).filter(is_own).collect();
+        let mut own = by_student.get(&index).to_vec();
         let has_upload = !own.is_empty();
         let mut lacks_upload = !has_upload;
         if !has_upload {
             // A correction may give one of the unmatched uploads to the student.
-            own.extend((0..claims.len()).filter(|&id| claims[id].is_empty()));
+            own.extend(&unmatched);
         }
         if own.iter().any(|&id| uploads[id].system == system) {
             own.retain(|&id| uploads[id].system == system);
@@ -68,12 +73,9 @@ pub fn reconcile_with_roster(
             lacks_upload |= has_upload && as_of_run.is_none();
         }
         if let Some((export, email)) = export.zip(student.email()) {
-            let email = Some(normalize_id(email));
-            let own = uploads
-                .iter_mut()
-                .filter(|one| autolab_account_email(one) == email);
             add_autolab_time(
-                own.collect(),
+                uploads,
+                by_email.get(&normalize_id(email)).to_vec(),
                 export.submission_time(index),
                 roster_current_until_runs[index],
             );
@@ -81,15 +83,15 @@ pub fn reconcile_with_roster(
         if lacks_upload {
             let time = time.as_deref().unwrap_or("an unknown time");
             let name = to_file_name(&format!("{}'s upload of {time}", student.name));
-            let placeholder = Submission {
+            placeholders.push(Submission {
                 paths: vec![folder.join(name)],
                 missing_because: Some("only the roster lists it".to_string()),
                 placeholder_for_student: Some(index),
                 ..Submission::new(system, student.name.clone(), Vec::new())
-            };
-            journal.add_missing_upload(uploads, placeholder, folder);
+            });
         }
     }
+    journal.add_missing_uploads(uploads, placeholders, folder);
     roster_current_until_runs
 }
 
@@ -127,19 +129,22 @@ fn record_roster_time(
 }
 
 /// Gives the `time` from Autolab's grade export to the version of a student's submission that it
-/// describes. That is the highest of the `versions` that existed in run `as_of_run`.
+/// describes. Of the `uploads` with these `ids`, that is the highest that existed in `as_of_run`.
 ///
 /// Any later version is newer than the export, so its lateness is marked as unknown.
 fn add_autolab_time(
-    mut versions: Vec<&mut Submission>,
+    uploads: &mut [Submission],
+    mut ids: Vec<usize>,
     time: Result<Timestamp, String>,
     as_of_run: u32,
 ) {
-    versions.retain(|version| version.identity.fingerprint.is_some());
+    ids.retain(|&id| uploads[id].identity.fingerprint.is_some());
     let is_described = |version: &Submission| version.identity.first_run <= as_of_run;
-    let described = versions.iter().filter(|version| is_described(version));
+    let versions = ids.iter().map(|&id| &uploads[id]);
+    let described = versions.filter(|version| is_described(version));
     let latest = described.map(|version| version.sequence).max();
-    for version in versions {
+    for id in ids {
+        let version = &mut uploads[id];
         let source = match &time {
             _ if Some(version.sequence) < latest => continue,
             _ if !is_described(version) => OUTDATED_ROSTER_MESSAGE,
@@ -170,17 +175,18 @@ pub fn add_placeholders_for_skipped_versions(
     {
         versions.insert((upload.account.clone(), upload.sequence), upload.clone());
     }
+    let mut placeholders = Vec::new();
     for ((account, version), upload) in &versions {
         let previous = version - 1;
         if previous < 1 || versions.contains_key(&(account.clone(), previous)) {
             continue;
         }
-        let placeholder = Submission {
+        placeholders.push(Submission {
             paths: vec![folder.join(format!("{account} before version {version}"))],
             sequence: previous,
             missing_because: Some("the download has only a later version".to_string()),
             ..Submission::new(&lms::AUTOLAB, account.clone(), upload.authors.clone())
-        };
-        journal.add_missing_upload(uploads, placeholder, folder);
+        });
     }
+    journal.add_missing_uploads(uploads, placeholders, folder);
 }

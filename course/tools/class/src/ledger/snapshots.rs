@@ -6,16 +6,22 @@
 //! same solution takes its place, and inherits the corrections about it.
 
 use crate::import::matching::AuthorClaim;
+use crate::model::Index;
 use crate::model::indexes_where;
 use crate::model::lms;
 use crate::model::submission::{LazyContents, Submission, is_same_without_crlf};
 use grade::lab::Lab;
 use handin::Solution;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::path::{Path, PathBuf};
 
 /// The version that each snapshot turned out to be. Both are indexes among the class's uploads.
 #[derive(Default)]
-pub struct Snapshots(BTreeMap<usize, usize>);
+pub struct Snapshots {
+    versions: BTreeMap<usize, usize>,
+    /// The snapshots, by the entry of the export that contains their version.
+    by_entry: HashMap<PathBuf, Vec<usize>>,
+}
 
 impl Snapshots {
     /// Looks for each missing upload in the history that the download has now. `contents` and
@@ -31,19 +37,37 @@ impl Snapshots {
             contents,
             claims,
             lab,
+            by_path: Index::new(uploads, |upload| {
+                let folders = upload.main_path().ancestors();
+                folders.chain([upload.containing_entry()])
+            }),
+            by_student: Index::new(claims, |all| all.iter().map(|claim| claim.student)),
         };
         let missing = indexes_where(uploads, Submission::is_missing).into_iter();
         let found = missing.filter_map(|id| Some((id, search.find_version(id)?)));
-        Snapshots(found.collect())
+        let mut snapshots = Snapshots::default();
+        for (id, version_id) in found {
+            snapshots.versions.insert(id, version_id);
+            let entry = uploads[version_id].containing_entry().to_path_buf();
+            snapshots.by_entry.entry(entry).or_default().push(id);
+        }
+        snapshots
+    }
+
+    /// Returns each snapshot whose version is in the same entry as `upload`, with that version.
+    fn list_beside(&self, upload: &Submission) -> impl Iterator<Item = (usize, usize)> {
+        let ids = self.by_entry.get(upload.containing_entry());
+        ids.into_iter().flatten().map(|id| (*id, self.versions[id]))
     }
 
     pub fn contains(&self, id: usize) -> bool {
-        self.0.contains_key(&id)
+        self.versions.contains_key(&id)
     }
 
     /// Returns the uploads with these `ids`, with each snapshot replaced by its version.
     pub fn replace_with_versions(&self, ids: &[usize]) -> Vec<usize> {
-        let mut replaced = Vec::from_iter(ids.iter().map(|id| *self.0.get(id).unwrap_or(id)));
+        let mut replaced =
+            Vec::from_iter(ids.iter().map(|id| *self.versions.get(id).unwrap_or(id)));
         replaced.sort();
         replaced.dedup();
         replaced
@@ -51,8 +75,10 @@ impl Snapshots {
 
     /// Returns the serial numbers of the snapshots that turned out to be upload `id`.
     pub fn list_serials(&self, id: usize, uploads: &[Submission]) -> Vec<u32> {
-        let matches = self.0.iter().filter(|&(_, &version_id)| version_id == id);
-        let snapshots = matches.map(|(&snapshot_id, _)| &uploads[snapshot_id]);
+        let matches = self
+            .list_beside(&uploads[id])
+            .filter(|&(_, version_id)| version_id == id);
+        let snapshots = matches.map(|(snapshot_id, _)| &uploads[snapshot_id]);
         snapshots.map(|snapshot| snapshot.identity.serial).collect()
     }
 
@@ -61,7 +87,7 @@ impl Snapshots {
     pub fn first_run(&self, id: usize, uploads: &[Submission]) -> u32 {
         let upload = &uploads[id];
         let mut first_run = upload.identity.first_run;
-        for (&snapshot_id, &version_id) in &self.0 {
+        for (snapshot_id, version_id) in self.list_beside(upload) {
             let shown = &uploads[version_id];
             let commits = shown.commit.as_ref().zip(upload.commit.as_ref());
             let is_ancestor = shown.has_same_repository(upload)
@@ -79,6 +105,9 @@ struct HistorySearch<'a> {
     contents: &'a [LazyContents],
     claims: &'a [Vec<AuthorClaim>],
     lab: Lab,
+    /// The uploads at or below each path.
+    by_path: Index<&'a Path>,
+    by_student: Index<usize>,
 }
 
 impl HistorySearch<'_> {
@@ -87,8 +116,15 @@ impl HistorySearch<'_> {
     fn find_version(&self, snapshot_id: usize) -> Option<usize> {
         let snapshot = &self.uploads[snapshot_id];
         let solution = snapshot.kept_contents.solution()?;
+        let mut related = BTreeSet::<usize>::new();
+        for path in [snapshot.main_path(), snapshot.containing_entry()] {
+            related.extend(self.by_path.get(path));
+        }
+        for student in self.list_authors(snapshot_id) {
+            related.extend(self.by_student.get(&student));
+        }
         // A history is listed oldest first.
-        let mut history = Vec::from_iter((0..self.uploads.len()).rev());
+        let mut history = Vec::from_iter(related.into_iter().rev());
         history.retain(|&id| {
             self.is_in_history_of(id, snapshot_id) && has_every_fact_of(&self.uploads[id], snapshot)
         });

@@ -7,7 +7,7 @@ use unicode_normalization::UnicodeNormalization;
 const MAX_FILE_NAME_BYTES: usize = 150;
 
 /// The kind of fact that identifies a student.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Kind {
     Email,
     Login,
@@ -93,11 +93,6 @@ pub fn normalize_id(text: &str) -> String {
     let text = text.trim().nfkc().collect::<String>().to_lowercase();
     let number = text.strip_suffix(".0").filter(|number| is_number(number));
     number.unwrap_or(&text).trim_start_matches('#').to_string()
-}
-
-/// Returns whether two IDs are the same number, even if a spreadsheet dropped the leading zeros.
-pub fn is_same_number(a: &str, b: &str) -> bool {
-    is_number(a) && is_number(b) && a.trim_start_matches('0') == b.trim_start_matches('0')
 }
 
 /// Normalizes a name for comparison, by keeping only its letters and digits. It drops accents,

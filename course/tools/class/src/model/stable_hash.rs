@@ -9,9 +9,10 @@ use grade::lab::Lab;
 use handin::Solution;
 use handin::tar_writer::TarWriter;
 use siphasher::sip::SipHasher13;
+use std::fs::File;
 use std::hash::Hasher;
-use std::io;
-use std::path::Path;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 
 /// The directories with the graded tests, relative to the workspace.
 const TEST_DIRS: [&str; 2] = ["raft/tests", "kvraft/tests"];
@@ -20,6 +21,7 @@ const TEST_DIRS: [&str; 2] = ["raft/tests", "kvraft/tests"];
 const MAX_FIRST_SEED: u64 = 1_000_000;
 
 /// SipHash-1-3 with a key of zero, over an encoding that is the same on every platform.
+#[derive(Clone)]
 struct StableHasher(SipHasher13);
 
 impl StableHasher {
@@ -34,6 +36,14 @@ impl StableHasher {
     fn add_bytes(&mut self, bytes: &[u8]) {
         self.add_number(bytes.len() as u64);
         self.0.write(bytes);
+    }
+
+    /// Like [`StableHasher::add_bytes`] for a file's contents, but reads them piece by piece.
+    fn add_file(&mut self, path: &Path) -> io::Result<()> {
+        let mut file = File::open(path)?;
+        self.add_number(file.metadata()?.len());
+        io::copy(&mut file, self)?;
+        Ok(())
     }
 
     /// Adds `text` and a terminator, which is a byte that never occurs in UTF-8.
@@ -57,6 +67,17 @@ impl StableHasher {
 
     fn finish(self) -> u64 {
         self.0.finish()
+    }
+}
+
+impl Write for StableHasher {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes);
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
     }
 }
 
@@ -88,6 +109,19 @@ pub fn hash_contents(contents: impl IntoIterator<Item = impl AsRef<[u8]>>) -> u6
     let mut hasher = StableHasher::new();
     for bytes in contents {
         hasher.add_bytes(bytes.as_ref());
+    }
+    hasher.finish()
+}
+
+/// Like [`hash_contents`] for the files at `paths`. An unreadable file counts as empty.
+pub fn hash_files(paths: &[PathBuf]) -> u64 {
+    let mut hasher = StableHasher::new();
+    for path in paths {
+        let mut with_file = hasher.clone();
+        match with_file.add_file(path) {
+            Ok(()) => hasher = with_file,
+            Err(_) => hasher.add_bytes(&[]),
+        }
     }
     hasher.finish()
 }

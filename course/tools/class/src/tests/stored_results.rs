@@ -257,7 +257,7 @@ fn another_first_seed_lasts_for_one_run() {
 fn feedback_has_one_total_no_json_and_a_command_for_each_failed_test() {
     let class = TestClass::new("");
     submit_outcomes(&class, "anna", &[]);
-    let [first, second] = [0, 1].map(|index| Part::Lab2A.tests()[index].problem);
+    let [first, second] = [0, 1].map(|index| LabPart::Lab2A.tests()[index].problem);
     let tests = json!({"Tests": {first: {"passed": true}, second: {"hint": "no leader"}}});
     let scores = json!({"scores": {first: 5, second: 0}});
     class.write(
@@ -282,7 +282,7 @@ fn feedback_has_one_total_no_json_and_a_command_for_each_failed_test() {
 
 #[test]
 fn a_review_note_reaches_the_scores_whichever_tests_count() {
-    let [first, second] = [0, 1].map(|index| Part::Lab2A.tests()[index].problem);
+    let [first, second] = [0, 1].map(|index| LabPart::Lab2A.tests()[index].problem);
     let passed = json!({"passed": true});
     let flagged = json!({"passed": true, "remark": "a static", "look": true});
     let current = json!({"Tests": {first: passed, second: passed}, "Review": ["a static"]});
