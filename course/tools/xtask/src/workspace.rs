@@ -77,7 +77,8 @@ pub fn remove_copy(root: &Path) -> Result<()> {
 fn touch_lab_sources(workspace: &Path) -> Result<()> {
     for package in ["raft", "kvraft"] {
         for path in list_files(&workspace.join(package))? {
-            if path.extension().is_some_and(|extension| extension == "rs") {
+            let is_source = path.extension().is_some_and(|extension| extension == "rs");
+            if is_source && !path.ends_with("build.rs") {
                 File::open(path)?.set_modified(SystemTime::now())?;
             }
         }
