@@ -2,7 +2,13 @@
 
 SHELL = bash
 BUILD_DIR = $(or $(CARGO_TARGET_DIR),target)
-.PHONY: help lab2 lab2a lab2b lab2c lab3 lab3a lab3b test debug handin
+.PHONY: help lab2 lab2a lab2b lab2c lab3 lab3a lab3b test debug handin update
+
+# Make cargo notice a changed file that has an old date. See raft/build.rs.
+REFRESH = "$(BUILD_DIR)/source-hashes/refresh"
+ifeq ($(shell [ ! -x $(REFRESH) ] || $(REFRESH) before-build; echo $$?),1)
+$(error make $(MAKECMDGOALS) stopped because of the error above)
+endif
 
 help:
 	@echo "make lab2      Run the tests of Lab 2 (Raft). lab2a, lab2b and lab2c run one part."
@@ -10,6 +16,7 @@ help:
 	@echo "make test      Run every test, including those of the provided crates."
 	@echo "make debug     Open TEST=name in gdb or lldb. See debugging.md in docs."
 	@echo "make handin    Pack lab3-handin.tar. For Lab 2, add LAB=2A, 2B, 2C or 2."
+	@echo "make update    Move this folder to the new handout HANDOUT=FILE, and keep your work."
 	@echo
 	@echo "LAB_RUNS=N runs each test N times, or until it fails."
 
@@ -40,10 +47,15 @@ lab2 lab2a lab2b lab2c lab3 lab3a lab3b:
 test:
 	cargo test --workspace --no-fail-fast
 
+# The shell does not expand ~ in quotes.
+update:
+	@sh .update.sh "$(patsubst ~/%,$(HOME)/%,$(HANDOUT))"
+
 # Without optimization, a debugger can show every variable. It stops where the test ends or fails.
-# RUST_MIN_STACK is labrpc's ORDINARY_STACK_BYTES, because no parent process sets it here.
+# gdb is used only if it can run a program. On macOS, even trying that can hang.
 FIND = $(shell command -v $(1))
-DEBUGGER = $(if $(call FIND,gdb),$(or $(call FIND,rust-gdb),gdb),$(call FIND,lldb))
+GDB_WORKS = $(shell [ "$$(uname)" != Darwin ] && \
+  gdb -nx -batch -ex run --args echo works </dev/null 2>/dev/null | grep -x works)
 GDB_OPTIONS = -q -ex 'set print thread-events off' -ex 'set breakpoint pending on' \
   -ex 'break exit' -x .gdb-stacks --args
 LLDB_OPTIONS = -o 'breakpoint set --name exit' -o 'command alias stacks thread backtrace all' --
@@ -51,9 +63,10 @@ debug: PACKAGE = $(firstword $(subst /, ,$(shell grep -lwF 'fn $(TEST)' *raft/te
 debug: BUILD_TESTS += $(foreach crate,raft kvraft,$(foreach setting,opt-level=0 debug=true, \
   --config profile.dev.package.$(crate).$(setting)))
 debug:
+	$(eval DEBUGGER := $(if $(GDB_WORKS),$(or $(call FIND,rust-gdb),gdb),$(call FIND,lldb)))
 	$(if $(and $(TEST),$(PACKAGE)),,$(error \
 	  give the whole name of a test, as in: make debug TEST=test_basic_3a))
-	$(if $(DEBUGGER),,$(error install gdb or lldb first))
+	$(if $(DEBUGGER),,$(error gdb is missing or cannot run programs here. Install gdb or lldb))
 	@$(BUILD_TESTS)
 	@echo "Type run. To see where each thread is, press Ctrl-C and type stacks."
 	@LAB_TEST_PROCESS=debugger RUST_MIN_STACK=8388608 \
@@ -79,7 +92,7 @@ handin:
 	$(BUILD_TESTS)
 	@CARGO_BUILD_DEP_INFO_BASEDIR=. cargo build -q -p $(PACKAGE) --target-dir "$(BUILD_DIR)"
 	@others=$$(tr ' ' '\n' <"$(BUILD_DIR)/debug/lib$(PACKAGE).d" | grep -E '^(kv)?raft/' | \
-	  grep -vxF "$$(tar -tzf $(GIVEN_ARCHIVE))"); \
+	  grep -vE '/src$$|/build\.rs$$' | grep -vxF "$$(tar -tzf $(GIVEN_ARCHIVE))"); \
 	if [ -n "$$others" ]; then { \
 	  echo "make handin: a submission has only $(notdir $(SUBMITTED)), but needs:"; \
 	  printf '  %s\n' $$others; \
@@ -97,7 +110,7 @@ handin:
 	  printf '  %s\n' $$changed; \
 	  for file in $(SUBMITTED); do cp $$file "$(GIVEN_DIR)/$$file" || exit; done; \
 	  (cd "$(GIVEN_DIR)" && touch $(STUDENT_FILES) && \
-	    cargo check -q -p $(PACKAGE) --test test_test --target-dir target) || { \
+	    CARGO_TARGET_DIR=target cargo check -q -p $(PACKAGE) --test test_test) || { \
 	    echo "make handin: your submission does not compile with the originals, in $(GIVEN_DIR)"; \
 	    echo "help: move your additions into $(notdir $(SUBMITTED)), and use no other crates"; \
 	    exit 1; }; \

@@ -27,6 +27,6 @@ for path in "$handout"/*/tests/test_test.rs; do
 done
 
 for path in "$handout"/docs/*.md; do
-  text=$(awk -v page="${path#"$handout"/}" -f course/starter/omit-full-passages.awk "$path")
+  text=$(awk -v mark=full -v page="docs/${path##*/}" -f course/starter/omit-passages.awk "$path")
   printf '%s\n' "$text" >"$path"
 done

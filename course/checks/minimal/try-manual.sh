@@ -35,7 +35,7 @@ try_command() {
     LAB_RUNS=*) try_command "${1#* }" ;;
     *LAB_*) false ;;
     *" >"*) try_command "${1%% >*}" ;;
-    "make lab"* | "make debug "*) bash -c "$1 --dry-run" ;;
+    "make lab"* | "make debug "* | "make update "*) bash -c "$1 --dry-run" ;;
     *"cargo test"*" -- "*) bash -c "${1% --list} --list" | grep ': test$' ;;
     *"cargo test"*) bash -c "$1 -- --list" | grep ': test$' ;;
     *) bash -c "$1" ;;

@@ -3,12 +3,17 @@
 //! The checks read the source code, because compiling the tests would take minutes.
 #![forbid(unsafe_code)]
 
+mod stray_files;
+
+pub use stray_files::{ChosenFiles, remove_stray_files};
+
 use anyhow::{Context, Result, bail};
 use handin::inline_modules::load_with_inlined_modules;
 use lab::LabPart;
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 const LIBRARIES: [&str; 5] = ["labgob", "labrpc", "linearizability", "raft", "kvraft"];
 const RUBRIC_PATH: &str = "tools/testing/lab/src/rubric.rs";
@@ -65,7 +70,7 @@ fn read_test_names(workspace: &Path, package: &str) -> Result<BTreeSet<String>> 
     {
         let name = entry?.file_name().to_string_lossy().into_owned();
         if name.ends_with(".rs") && !name.starts_with('.') {
-            let tokens = read_crate(workspace, &format!("{package}/tests/{name}"))?;
+            let tokens = read_crate(workspace, &format!("{package}/tests/{name}"))?.tokens;
             for words in tokens.windows(4) {
                 // A function with parameters is a helper.
                 if words[0] == "fn" && words[1].starts_with("test_") && words[3] == ")" {
@@ -77,14 +82,23 @@ fn read_test_names(workspace: &Path, package: &str) -> Result<BTreeSet<String>> 
     Ok(names)
 }
 
-/// Returns the tokens of the crate whose root is the file `root`, with all its modules.
-fn read_crate(workspace: &Path, root: &str) -> Result<Vec<String>> {
+/// A crate with all its modules.
+#[derive(Debug)]
+struct Crate {
+    tokens: Vec<String>,
+    files: Vec<PathBuf>,
+}
+
+/// Reads the crate whose root is the file `root`.
+fn read_crate(workspace: &Path, root: &str) -> Result<Crate> {
+    let files = RefCell::new(Vec::new());
     // A file that `#[path]` names finds its modules where a crate's root does.
     let parent = workspace.join("parent");
     let load = |path: &Path| {
         if path == parent {
             return Some(Ok(format!("#[path = {root:?}] mod root;")));
         }
+        files.borrow_mut().extend(path.canonicalize());
         let read =
             || fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()));
         path.is_file()
@@ -104,7 +118,8 @@ fn read_crate(workspace: &Path, root: &str) -> Result<Vec<String>> {
             words[1]
         );
     }
-    Ok(tokens)
+    let files = files.into_inner();
+    Ok(Crate { tokens, files })
 }
 
 #[cfg(test)]
