@@ -15,6 +15,7 @@ mod launcher;
 mod leak_warning;
 mod libtest;
 mod line_reader;
+mod old_build;
 mod ordered_jobs;
 mod ordered_runner;
 mod outcome;
@@ -74,6 +75,7 @@ pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -
         .skip(1)
         .map(|arg| arg.to_string_lossy().into_owned());
     let arguments = Arguments::parse(args)?;
+    old_build::exit_if_build_is_old();
     if arguments.help {
         write_stdout(arguments::HELP_TEXT.as_bytes());
         return Ok(ExitCode::SUCCESS);
