@@ -25,8 +25,8 @@ pub struct Arguments {
     /// Print the ledger, which shows who submitted each file and when, and grade nothing.
     #[arg(long)]
     pub list: bool,
-    /// How many submissions to grade at a time. Use one job per core with `--time simulated`, and
-    /// one per two cores otherwise.
+    /// How many submissions to grade at a time. Use one job per core with `--time simulated`. In
+    /// real time, jobs disturb each other, so repeat the run with one job if any got no score.
     #[arg(long, value_name = "N", default_value_t = 1)]
     #[arg(value_parser = clap::value_parser!(u8).range(1..))]
     pub jobs: u8,

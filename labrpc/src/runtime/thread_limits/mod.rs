@@ -9,4 +9,6 @@ mod spawn_failure;
 
 pub use cgroup::{CgroupLimit, cgroup_limit, cgroup_memory_limit, throttled_time};
 pub(crate) use spawn_failure::explain_spawn_failure;
-pub use spawn_failure::{OTHERS_HAVE_THREADS_CODE, others_have_threads, record_thread_allowance};
+pub use spawn_failure::{
+    OTHERS_HAVE_THREADS_CODE, is_spawn_failure, others_have_threads, record_thread_allowance,
+};

@@ -36,6 +36,12 @@ pub fn record_thread_allowance(allowance: usize) {
     INITIAL_THREAD_ALLOWANCE.store(allowance, Ordering::Relaxed);
 }
 
+/// Returns whether a panic's message says that the system refused a new thread. It may come from
+/// `thread::spawn`, or from unwrapping the result of `thread::Builder::spawn`.
+pub fn is_spawn_failure(message: &str) -> bool {
+    message.contains("failed to spawn thread") || message.contains("kind: WouldBlock")
+}
+
 /// Returns whether this process has reported that it could not start a thread because other
 /// processes of the same user had used up the limit.
 pub fn others_have_threads() -> bool {

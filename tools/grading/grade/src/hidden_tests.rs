@@ -65,7 +65,8 @@ pub enum HiddenFeedback {
 /// A folder of hidden tests.
 #[derive(Clone, Debug)]
 pub struct HiddenTests {
-    folder: PathBuf,
+    /// The folder that the tests were read from.
+    pub folder: PathBuf,
     modules: Vec<TestModule>,
 }
 
@@ -116,7 +117,7 @@ impl HiddenTests {
 
     /// Empties the first file in `hidden_dir` that the compiler's `errors` name and that has no
     /// test for `part`. Returns whether there was one, in which case the next build may succeed.
-    pub(crate) fn leave_out_rejected_file(
+    pub fn leave_out_rejected_file(
         &self,
         part: LabPart,
         hidden_dir: &Path,
@@ -137,7 +138,7 @@ impl HiddenTests {
 
     /// Fails if the tests for `part` are missing or invalid, or if a handout of `workspace` could
     /// include them.
-    pub(crate) fn validate(&self, part: LabPart, workspace: &Path) -> Result<()> {
+    pub fn validate(&self, part: LabPart, workspace: &Path) -> Result<()> {
         let folder = self.folder.display();
         let workspace = workspace.canonicalize()?;
         for dir in HANDED_OUT_DIRS {
@@ -172,7 +173,7 @@ impl HiddenTests {
 
     /// Changes the test `target` in the `workspace` copy, so that it has the hidden tests for
     /// `part` instead of its list `TESTS`. Returns the folder with their source files.
-    pub(crate) fn install(&self, part: LabPart, target: &str, workspace: &Path) -> Result<PathBuf> {
+    pub fn install(&self, part: LabPart, target: &str, workspace: &Path) -> Result<PathBuf> {
         let tests_dir = workspace.join(part.lab().package()).join("tests");
         let hidden_dir = tests_dir.join("hidden");
         let mut declarations = String::new();

@@ -17,8 +17,13 @@ const ABORT_MESSAGES: [&str; 3] = ["memory allocation of", "overflowed its stack
 /// The signals that safe Rust cannot cause. After a stack overflow, the runtime aborts instead.
 const CRASH_SIGNALS: [Signal; 3] = [Signal::SEGV, Signal::BUS, Signal::ILL];
 
-/// The messages with which labrpc and `std::thread::spawn` report that a thread could not start.
-pub const SPAWN_FAILURE_MESSAGES: [&str; 2] = ["cannot start a thread", "failed to spawn thread"];
+/// The messages with which labrpc, `thread::spawn` and an unwrapped `thread::Builder::spawn` report
+/// that a thread could not start.
+pub const SPAWN_FAILURE_MESSAGES: [&str; 3] = [
+    "cannot start a thread",
+    "failed to spawn thread",
+    "kind: WouldBlock",
+];
 
 /// The resource limits of this machine that are low enough to make a correct solution fail. Each
 /// field is `None` if its limit is high enough, and otherwise a phrase that completes "it failed

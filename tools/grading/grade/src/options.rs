@@ -193,6 +193,7 @@ pub struct Options {
     broken_of_full_marks: Option<f64>,
     /// Run only the tests whose names contain one of these comma-separated words. A word that
     /// matches no test is an error.
+    // Old results folders have stored this option as `--titles`.
     #[arg(long, alias = "titles", value_delimiter = ',', value_name = "WORDS")]
     tests: Vec<String>,
     /// The number of Gradescope points that a perfect score is worth. Default: the assignment's

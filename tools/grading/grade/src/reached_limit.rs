@@ -113,6 +113,8 @@ mod tests {
         let find_reported = |message| find(&failure_with_message(message), output);
         assert_eq!(find_reported("get wrong value"), None);
         assert_eq!(find_reported("failed to spawn thread"), THREADS);
+        let unwrapped = "on an `Err` value: Os { code: 11, kind: WouldBlock, message: ";
+        assert_eq!(find_reported(unwrapped), THREADS);
         assert_eq!(find(&TestFailure::Hung(Duration::ZERO), output), None);
     }
 }

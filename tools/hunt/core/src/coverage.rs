@@ -203,11 +203,12 @@ mod tests {
                 naming_problem: is_blind.then(|| "a gap".to_string()),
                 ..Examination::default()
             };
-            let mut rules = RuleCounts::default();
-            rules.votes = 1;
-            rules.candidate_logs = 1;
-            rules.consistency_checks = 3;
-            rules.commit_indexes = 4;
+            let rules = RuleCounts {
+                votes: 1,
+                candidate_logs: 1,
+                consistency_checks: 3,
+                commit_indexes: 4,
+            };
             let mut coverage = Coverage::new(&examination, &rules, false);
             for check in [Check::Terms, Check::Terms, Check::Votes] {
                 coverage.count(check);

@@ -13,10 +13,6 @@ use std::sync::OnceLock;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
-/// Limits the real time that shrinking may take on a busy machine, as a multiple of
-/// [`Search::shrinking`].
-const MAX_SHRINKING_SLOWDOWN: u32 = 10;
-
 /// The settings of a search for a failing trial.
 #[derive(Clone, Debug)]
 pub struct Search {
@@ -84,33 +80,6 @@ impl Search {
                 &|_| Vec::new(),
                 clock,
                 self.shrinking,
-            );
-        }
-        result
-    }
-
-    /// Finds a failure and shrinks it. Shrinking has a second stage if there is time left for it.
-    ///
-    /// In that stage, `to_scripts` converts the smallest trial to scenarios with scripted steps in
-    /// place of random faults. If one of them reproduces the failure, it is shrunk too.
-    pub(crate) fn run_with_scripting(
-        &self,
-        run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
-        on_progress: &(dyn Fn(SearchProgress) + Sync),
-        to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
-        clock: Clock<'_>,
-    ) -> FinishedSearch {
-        let mut result =
-            self.find_failure(u64::MAX, Scenario::generate, run_trial, on_progress, clock);
-        let time_limit = self.shrinking * MAX_SHRINKING_SLOWDOWN;
-        if let Some(finding) = &mut result.finding {
-            self.shrink_failure(
-                finding,
-                run_trial,
-                on_progress,
-                to_scripts,
-                clock,
-                time_limit,
             );
         }
         result
@@ -266,11 +235,29 @@ mod tests {
         }
     }
 
+    /// The limit on the real time of shrinking, as a multiple of [`Search::shrinking`].
+    const MAX_SHRINKING_SLOWDOWN: u32 = 10;
+
+    fn find_and_shrink(
+        search: &Search,
+        run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
+        to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
+        clock: Clock<'_>,
+    ) -> FinishedSearch {
+        let mut result =
+            search.find_failure(u64::MAX, Scenario::generate, run_trial, &|_| (), clock);
+        if let Some(finding) = &mut result.finding {
+            let time_limit = search.shrinking * MAX_SHRINKING_SLOWDOWN;
+            search.shrink_failure(finding, run_trial, &|_| (), to_scripts, clock, time_limit);
+        }
+        result
+    }
+
     fn run(
         search: &Search,
         run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
     ) -> FinishedSearch {
-        search.run_with_scripting(run_trial, &|_| (), &|_| Vec::new(), &Instant::now)
+        find_and_shrink(search, run_trial, &|_| Vec::new(), &Instant::now)
     }
 
     fn outcome(message: Option<String>) -> FinishedTrial {
@@ -368,7 +355,7 @@ mod tests {
         };
         let to_scripts = |_: &Trial| vec!["500 ms: 0.1 crash 1".parse().unwrap()];
 
-        let result = search.run_with_scripting(&run_trial, &|_| (), &to_scripts, &clock);
+        let result = find_and_shrink(&search, &run_trial, &to_scripts, &clock);
         assert!(result.finding.is_some());
         assert_eq!(*trial_count.lock(), 1 + 100);
     }
@@ -392,7 +379,7 @@ mod tests {
                 scenario: Some("7 servers, 16000 ms: crash, partition".parse().unwrap()),
                 ..search_for(Duration::from_secs(60))
             };
-            let result = search.run_with_scripting(&run_trial, &|_| (), &|_| Vec::new(), &clock);
+            let result = find_and_shrink(&search, &run_trial, &|_| Vec::new(), &clock);
             let Finding {
                 first, smallest, ..
             } = result.finding.unwrap();
@@ -454,7 +441,7 @@ mod tests {
             *now
         };
         let search = search_for(Duration::from_secs(20));
-        let result = search.run_with_scripting(&run_trial, &|_| (), &|_| Vec::new(), &clock);
+        let result = find_and_shrink(&search, &run_trial, &|_| Vec::new(), &clock);
         assert!(result.finding.is_none() && result.runs > 0);
         let warning = result.warning.unwrap();
         assert_eq!(warning.matches("threads leaked").count(), 1, "{warning}");

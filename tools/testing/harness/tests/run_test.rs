@@ -475,10 +475,10 @@ fn the_limit_on_memory_counts_only_what_a_test_uses() {
                 is_minimal: false,
                 memory_limit_mib: 100,
             };
-            harness::run_graded_test(run, grading, &mut |_| ()).result
+            harness::run_graded_test(run, grading, &mut |_| ())
         };
-        run("reserves_much_memory").unwrap();
-        let failure = run("uses_much_memory").unwrap_err().to_string();
+        run("reserves_much_memory").result.unwrap();
+        let failure = run("uses_much_memory").result.unwrap_err().to_string();
         assert!(failure.contains("used more than 100 MiB"), "{failure}");
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::analysis::citation::Citation;
 use crate::analysis::safety::relevance::Relevance;
-use crate::analysis::text::{format_time, wrap_line};
+use crate::analysis::text::wrap_line;
 
 use std::fmt;
 use std::time::Duration;

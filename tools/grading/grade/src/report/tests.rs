@@ -59,10 +59,12 @@ fn build_failure_result() -> GradingResult {
 /// Returns the sample scoreboard with the result of a hunt. The hunt was planned for 20 s, and
 /// actually ran `trials` trials in `seconds` seconds.
 fn scoreboard_with_hunt(trials: u64, seconds: u64, finding: Option<Finding>) -> Scoreboard {
-    let mut search_result = FinishedSearch::default();
-    search_result.runs = trials;
-    search_result.took = Duration::from_secs(seconds);
-    search_result.finding = finding;
+    let search_result = FinishedSearch {
+        runs: trials,
+        took: Duration::from_secs(seconds),
+        finding,
+        ..FinishedSearch::default()
+    };
     let mut scoreboard = sample_scoreboard();
     scoreboard.result.hunt = Some(HuntResult {
         summary: summarize_search(&search_result, Duration::from_secs(20)),

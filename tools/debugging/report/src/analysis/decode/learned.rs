@@ -17,17 +17,17 @@ pub(super) fn learn_vote_layout(types: &[RequestType], rpcs: &[RaftRpc]) -> Opti
         Some((path, column.0[0].offset))
     };
     let columns = &votes.columns;
-    let mut layout = VoteLayout::default();
-    layout.method = votes.method_name.clone();
-    layout.variant = votes.variant.map(String::from);
-    layout.fields = [
+    let fields = [
         &columns.term,
         &columns.sender,
         &columns.index,
         &columns.index_term,
-    ]
-    .map(to_field);
-    Some(layout)
+    ];
+    Some(VoteLayout {
+        method: votes.method_name.clone(),
+        variant: votes.variant.map(String::from),
+        fields: fields.map(to_field),
+    })
 }
 
 /// Gives a type of request the meaning in `layout`, if the layout is about that type.
