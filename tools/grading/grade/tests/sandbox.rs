@@ -4,6 +4,7 @@
 
 use libc::{EACCES, ENOSYS, EPERM, c_long};
 use rustix::process::getuid;
+use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use std::fs::{self, File};
 use std::io;
 use std::net::{TcpStream, UdpSocket};
@@ -252,4 +253,32 @@ fn a_compiler_has_no_capabilities_even_as_root() {
         run_for_stdout(&mut command),
         "CapPrm:\t0000000000000000\nCapEff:\t0000000000000000\n"
     );
+}
+
+/// Runs `grade handin` with `options` and a missing submission, as on a kernel without Landlock.
+/// Returns all that it printed.
+fn grade_without_landlock(options: &[&str]) -> String {
+    let calls = [(libc::SYS_landlock_create_ruleset, Vec::new())];
+    let architecture = std::env::consts::ARCH.try_into().expect("it has seccomp");
+    let missing = SeccompAction::Errno(ENOSYS as u32);
+    let filter = SeccompFilter::new(calls.into(), SeccompAction::Allow, missing, architecture);
+    let filter = filter.and_then(BpfProgram::try_from).expect("it is valid");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
+    command.args(["handin", "absent.tar"]).args(options);
+    // The filter cannot be removed, so it gets a thread of its own.
+    let thread = std::thread::spawn(move || {
+        seccompiler::apply_filter(&filter).expect("cannot apply the filter");
+        command.output().expect("cannot start the grader")
+    });
+    let output = thread.join().expect("it does not panic");
+    String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
+}
+
+#[test]
+fn without_landlock_the_grader_starts_only_if_the_user_accepts_the_risk() {
+    let refused = grade_without_landlock(&[]);
+    assert!(refused.contains("--no-sandbox"), "{refused}");
+    assert!(!refused.contains("absent.tar"), "{refused}");
+    let started = grade_without_landlock(&["--no-sandbox"]);
+    assert!(started.contains("absent.tar"), "{started}");
 }
