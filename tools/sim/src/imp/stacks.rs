@@ -52,7 +52,9 @@ pub(crate) struct Stack {
 /// Why a stack could not be allocated.
 #[derive(Clone, Copy)]
 pub(crate) enum StackError {
-    /// The simulator's own room for stacks of this size is used up.
+    /// Thousands of threads are alive, so there is no room even for a stack of the default size.
+    TooManyThreads,
+    /// The simulator's own room for larger stacks of this size is used up.
     NoRoom,
     /// The system refused to map the stack.
     NoMemory,
@@ -149,7 +151,10 @@ impl StackAllocator {
         let mut mapped = MAPPED_STACKS.lock().unwrap_or_else(PoisonError::into_inner);
         if !mapped.contains(&address) {
             if address + stride > range.end || mapped.len() >= MAX_MAPPED_STACKS {
-                return Err(StackError::NoRoom);
+                return Err(match size_class {
+                    0 => StackError::TooManyThreads,
+                    _ => StackError::NoRoom,
+                });
             }
             if !map_stack(address, size) {
                 return Err(StackError::NoMemory);

@@ -315,7 +315,7 @@ impl GradingJob {
         let limit =
             ReachedLimit::find(failure, output, &self.options).filter(|_| machine_cause.is_none());
         let mut reason = explain_failure(&self.options, test, failure, finished, limit);
-        // The simulator also gives up if its threads' stacks exceed --memory. That does count,
+        // The simulator also gives up if the system refuses it memory. That does count,
         // unless crashed servers have piled up threads.
         let is_out_of_memory = matches!(limit, Some(ReachedLimit::Memory { .. }));
         let is_caused_by_crashed_servers = finished.test.has_suspended_threads;

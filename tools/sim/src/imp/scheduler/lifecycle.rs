@@ -3,6 +3,7 @@
 use super::simulation::{Simulation, install_simulation, with_simulation};
 use super::switching::{apply_decision, handle_wakeup};
 use super::{preemption, syscalls};
+use crate::TOO_MANY_THREADS_MESSAGE;
 use crate::imp::inbox::Wakeup;
 use crate::imp::stacks::{Stack, StackError};
 use crate::imp::thread::{self, Thread, is_simulated};
@@ -79,6 +80,11 @@ fn fail_out_of_stacks(error: StackError, stack_size: usize) -> ! {
         with_simulation(|sim| (sim.live_program_threads().count(), sim.hooks));
     let kib = stack_size >> 10;
     let message = match error {
+        StackError::TooManyThreads => format!(
+            "{TOO_MANY_THREADS_MESSAGE}\n  \
+             note: {live_count} threads are still alive\n  \
+             help: look for a loop that starts threads, and for threads that never end"
+        ),
         StackError::NoRoom => format!(
             "the simulator has no room for another thread with a stack of {kib} KiB\n  \
              note: {live_count} threads are still alive\n  \
