@@ -8,6 +8,7 @@ help-course: help-students
 	@echo "                         WITH_RAFT=1 includes a working Raft, also in make assessment."
 	@echo "                         MINIMAL=1 leaves out the tools. Then also pass it to make grade,"
 	@echo "                         assessment, gradescope and open."
+	@echo "  make rubric            Update the pages and scripts after you edit the rubric."
 	@echo "  make assessment        Build lab3-assessment.tar for Autolab. LAB selects the part."
 	@echo "  make gradescope        Build lab3-gradescope.zip for Gradescope. LAB selects the part."
 	@echo "  make open HANDIN=FILE  Turn a submission into a workspace. LAB selects the part, and"
@@ -37,7 +38,7 @@ help-course: help-students
 	@echo "                         against etcd and Redis. MODEL_ANSWER=1 runs the model answer against Go."
 	@echo "  make bench-porcupine   Compare the linearizability checker with PORCUPINE=path (3 min)."
 
-.PHONY: help-course lab2.tar lab3.tar assessment gradescope open
+.PHONY: help-course lab2.tar lab3.tar rubric assessment gradescope open
 .PHONY: starter-check handin-check page-check systems-check arm-check e2e gradescope-check
 .PHONY: gallery mutants right full-check soak bench memory bench-porcupine
 
@@ -55,6 +56,9 @@ PACK_HANDOUT = course/starter/pack$(if $(call IS_ON,WITH_RAFT), --with-raft)$(MI
 
 lab2.tar lab3.tar:
 	$(PACK_HANDOUT) $@
+
+rubric:
+	@$(QUIET_CARGO) run --package preflight --bin rubric
 
 starter-check:
 	course/check starter

@@ -5,6 +5,7 @@ use crate::ledger::attempt_rule::AttemptRule;
 use crate::model::lateness::parse_deadline;
 use clap::Parser;
 use clap::builder::PossibleValuesParser;
+use grade::lab::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use jiff::tz::TimeZone;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -71,10 +72,15 @@ pub struct Arguments {
     /// Deduct points for each day late, and do not accept submissions after the last day.
     #[arg(long)]
     pub late_rule: bool,
-    /// The percentage to deduct for each day late. Implies --late-rule. Default: 10.
+    #[arg(help = format!(
+        "The percentage to deduct for each day late. Implies --late-rule. \
+         Default: {LATE_PENALTY_PERCENT_PER_DAY}"
+    ))]
     #[arg(long, value_name = "PERCENT", value_parser = grade::parse_percentage)]
     pub late_percent: Option<f64>,
-    /// How many days late a submission may be. Implies --late-rule. Default: 3.
+    #[arg(help = format!(
+        "How many days late a submission may be. Implies --late-rule. Default: {MAX_LATE_DAYS}"
+    ))]
     #[arg(long, value_name = "DAYS")]
     pub late_days: Option<u32>,
     /// Ignore this many minutes of every submission's lateness. Default: 0.

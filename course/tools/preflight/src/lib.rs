@@ -3,8 +3,10 @@
 //! The checks read the source code, because compiling the tests would take minutes.
 #![forbid(unsafe_code)]
 
+mod rubric_copies;
 mod stray_files;
 
+pub use rubric_copies::{RUBRIC_COPIES, RubricCopy, validate_rubric};
 pub use stray_files::{ChosenFiles, remove_stray_files};
 
 use anyhow::{Context, Result, bail};

@@ -46,5 +46,12 @@ fn check_handout() -> Result<()> {
     for warning in preflight::check_tests(&handout, &parts)? {
         eprintln!("{warning}");
     }
+    for copy in &preflight::RUBRIC_COPIES {
+        // A course may have replaced a page with one of its own, which has nothing to update.
+        if let Ok(Some(_)) = copy.updated_text(Path::new(".")) {
+            eprintln!("warning: {} disagrees with the rubric", copy.path);
+            eprintln!("help: run `make rubric`, and build the handout again");
+        }
+    }
     Ok(())
 }

@@ -46,10 +46,7 @@ const HANDED_OUT_DIRS: [&str; 10] = [
 ];
 
 /// The call with which the `main` function of the lab's test binary runs its tests.
-const HARNESS_CALL: &str = "harness::run(TESTS)";
-
-/// The same call in the test files of earlier releases.
-const EARLIER_HARNESS_CALL: &str = "harness::run_with_simulated(";
+const HARNESS_CALL: &str = "harness::run(&[])";
 
 /// What students learn about a hidden test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -171,8 +168,8 @@ impl HiddenTests {
         Ok(())
     }
 
-    /// Changes the test `target` in the `workspace` copy, so that it has the hidden tests for
-    /// `part` instead of its list `TESTS`. Returns the folder with their source files.
+    /// Changes the test `target` in the `workspace` copy, so that it also has the hidden tests for
+    /// `part`. Returns the folder with their source files.
     pub fn install(&self, part: LabPart, target: &str, workspace: &Path) -> Result<PathBuf> {
         let tests_dir = workspace.join(part.lab().package()).join("tests");
         let hidden_dir = tests_dir.join("hidden");
@@ -202,16 +199,13 @@ impl HiddenTests {
         let main_path = tests_dir.join(format!("{target}.rs"));
         let main = fs::read_to_string(&main_path)?;
         ensure!(
-            main.contains(HARNESS_CALL) || main.contains(EARLIER_HARNESS_CALL),
+            main.contains(HARNESS_CALL),
             "cannot add the hidden tests, because {target}.rs lacks `{HARNESS_CALL}`"
         );
-        let main = main
-            .replace(HARNESS_CALL, "hidden::run_instead_of(TESTS, &[])")
-            .replace(EARLIER_HARNESS_CALL, "hidden::run_instead_of(");
+        let main = main.replace(HARNESS_CALL, "hidden::run_tests()");
         let module = format!(
             "mod hidden {{\n{declarations}\
-             pub fn run_instead_of(_: &[harness::Test], _: &[harness::Test]) \
-             -> std::process::ExitCode {{\n{imports}\
+             pub fn run_tests() -> std::process::ExitCode {{\n{imports}\
              harness::run(&harness::tests! {{ {functions} }})\n}}\n}}\n"
         );
         write_atomically(&main_path, format!("{main}\n{module}"))?;
@@ -407,6 +401,7 @@ fn describe_test(function: &str, is_simulated: bool) -> Result<GradedTest> {
         problem: format!("{PROBLEM_PREFIX}{}", name.replace('_', " ")).leak(),
         points: 0.0,
         seconds: ASSUMED_TEST_SECONDS,
+        measured_seconds: None,
         limit: DEFAULT_TIME_LIMIT,
         is_extra_credit: false,
         is_simulated,

@@ -1,10 +1,4 @@
-//! The late policy that `grade folder --late-rule` applies and that the autograders start with.
-
-/// The default percentage of its points that a submission loses for each day that it is late.
-pub const LATE_PENALTY_PERCENT_PER_DAY: f64 = 10.0;
-
-/// By default, a submission that is more than this many days late earns no points.
-pub const MAX_LATE_DAYS: u32 = 3;
+//! The options of the late policy, which `grade folder` and the autograders share.
 
 /// Parses a number from 0 to 100.
 pub fn parse_percentage(text: &str) -> Result<f64, &'static str> {

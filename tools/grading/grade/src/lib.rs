@@ -49,7 +49,7 @@ pub use hidden_check::check_hidden_tests_compile;
 pub use hidden_tests::{HiddenFeedback, HiddenTests, is_hidden_test};
 pub use job::HANDOUT_QUESTION;
 pub use lab;
-pub use late_policy::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, parse_percentage};
+pub use late_policy::parse_percentage;
 pub use options::{
     Clock, ExtraTestPolicy, HUNT_STAGE, Options, forwarded_args, parse_positive_number,
 };

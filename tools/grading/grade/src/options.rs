@@ -831,6 +831,8 @@ mod tests {
 
     #[test]
     fn validation_errors_start_with_the_offending_option() {
+        let others = ",NaN".repeat(LabPart::Lab2A.tests().len() - 1);
+        let negative_points = format!("--part 2A --points=-1{others}");
         for (args, expected_start) in [
             ("--must-pass 2", "--must-pass 2"),
             ("--broken 150", "--broken"),
@@ -861,7 +863,7 @@ mod tests {
                 "--hunt-points 50:",
             ),
             ("--points 1,2", "--points needs "),
-            ("--part 2A --points=-1,NaN", "--points: each number"),
+            (&negative_points, "--points: each number"),
         ] {
             let error = parse_test_command_line(args)
                 .validate()
@@ -873,17 +875,21 @@ mod tests {
 
     #[test]
     fn part_2d_and_additional_extra_tests_are_graded_only_on_request() {
-        let last_test = |args: &str| {
-            let tests = parse_test_command_line(args).selected_tests().unwrap();
-            (tests.len(), tests.last().unwrap().0.problem)
+        let count = |args| {
+            parse_test_command_line(args)
+                .selected_tests()
+                .unwrap()
+                .len()
         };
-        assert_eq!(last_test("--part 2"), (17, "17 unreliable churn"));
-        assert_eq!(last_test("--part 2d"), (7, "24 restart from a snapshot"));
-        assert_eq!(last_test("--part 2D --part 2").0, 17);
-        assert_eq!(last_test("--part 2 --part 2D").0, 7);
-        assert_eq!(last_test("--part 2 --extra 1"), (30, "x13 stable leader"));
-        assert_eq!(last_test("--part 3 --extra 1").0, 28);
-        assert_eq!(last_test("--part 3 --extra 1 --all-extra").0, 30);
+        let parts = [LabPart::Lab2, LabPart::Lab2D, LabPart::Lab3];
+        let [lab2, lab2d, lab3] = parts.map(|part| part.tests().len());
+        assert_eq!(count("--part 2"), lab2);
+        assert_eq!(count("--part 2d"), lab2d);
+        assert_eq!(count("--part 2D --part 2"), lab2);
+        assert_eq!(count("--part 2 --part 2D"), lab2d);
+        assert_eq!(count("--part 2 --extra 1"), lab2 + 13);
+        assert_eq!(count("--part 3 --extra 1"), lab3 + 5);
+        assert_eq!(count("--part 3 --extra 1 --all-extra"), lab3 + 7);
     }
 
     #[test]
@@ -900,21 +906,29 @@ mod tests {
         let count = defaults.len();
         assert_eq!(points(""), defaults);
         assert_eq!(points("--tests test_basic"), defaults[..1]);
-        assert_eq!(points("--titles linearizability"), defaults[count - 1..]);
+        assert_eq!(points("--titles linearizability"), defaults[14..15]);
         assert_eq!(points("--extra 1.5")[count..], [1.5; 3]);
         assert_eq!(points("--extra gate")[count..], [0.0; 3]);
     }
 
     #[test]
     fn credit_for_a_broken_submission_is_a_share_of_all_points_or_of_full_marks() {
+        let total = |part: LabPart, has_bonus: bool| -> f64 {
+            let tests = part.tests().iter();
+            let counted = tests.filter(|test| has_bonus || !test.is_extra_credit);
+            counted.map(|test| test.points).sum()
+        };
+        let all = total(LabPart::Lab3A, true);
+        let full_marks = total(LabPart::Lab3A, false);
+        let whole_lab = total(LabPart::Lab3, true);
         for (args, expected_points) in [
             ("", 0.0),
-            ("--broken 50", 30.0),
-            ("--broken-of-full-marks 50", 22.5),
-            ("--broken-of-full-marks 50 --extra 2", 22.5),
-            ("--broken-of-full-marks 50 --part 3", 50.0),
-            ("--broken 10 --broken-of-full-marks 50", 22.5),
-            ("--broken-of-full-marks 50 --broken 10", 6.0),
+            ("--broken 50", all / 2.0),
+            ("--broken-of-full-marks 50", full_marks / 2.0),
+            ("--broken-of-full-marks 50 --extra 2", full_marks / 2.0),
+            ("--broken-of-full-marks 50 --part 3", whole_lab / 2.0),
+            ("--broken 10 --broken-of-full-marks 50", full_marks / 2.0),
+            ("--broken-of-full-marks 50 --broken 25", all / 4.0),
         ] {
             let options = parse_test_command_line(args);
             let tests = options.selected_tests().unwrap();

@@ -10,9 +10,6 @@ use std::time::Duration;
 /// The time limit for grading if `--deadline` is not given. Autolab stops every job after 900 s.
 pub const DEFAULT_DEADLINE: Duration = Duration::from_secs(870);
 
-/// Lines with a test's function, and the seconds that it takes with the slowest correct design.
-const SLOWEST_TIMES: &str = include_str!("slowest-times.txt");
-
 /// The maximum time that the hunt spends shrinking a failing trial.
 pub const MAX_SHRINK_TIME: Duration = Duration::from_secs(30);
 
@@ -84,20 +81,9 @@ pub fn time_reserved_for_deciding_seeds(seeds: u32) -> Duration {
     (TIME_RESERVED_PER_SEED * seeds).max(MIN_TIME_RESERVED_PER_SIMULATED_TEST)
 }
 
-/// Returns how many seconds `test` takes with the slowest correct design. For a test that was not
-/// measured, such as a hidden one, this is its typical duration.
-pub fn slowest_seconds(test: &GradedTest) -> f64 {
-    let mut rows = SLOWEST_TIMES
-        .lines()
-        .filter_map(|line| line.split_once(' '));
-    let row = rows.find(|(function, _)| *function == test.function);
-    let measured = row.and_then(|(_, seconds)| seconds.parse().ok());
-    test.seconds.max(measured.unwrap_or(0.0))
-}
-
 /// Returns the time to reserve for one run of `test` in real time.
 pub fn time_reserved_for_real_time_run(test: &GradedTest) -> Duration {
-    with_margin(slowest_seconds(test)).min(max_run_time(test))
+    with_margin(test.slowest_seconds()).min(max_run_time(test))
 }
 
 /// Adds a margin for slow machines to the `seconds` that a run takes in real time.
@@ -193,7 +179,8 @@ mod tests {
     #[test]
     fn every_test_gets_its_maximum_time_if_none_hangs() {
         let maximums: Vec<Duration> = LabPart::Lab3A.tests().iter().map(max_run_time).collect();
-        assert_eq!(timeouts_for_lab_3a(600.0, 0), maximums);
+        let total_seconds = 480.0 + lab::DEFAULT_TIME_LIMIT.as_secs_f64();
+        assert_eq!(timeouts_for_lab_3a(total_seconds, 0), maximums);
     }
 
     #[test]
@@ -218,7 +205,8 @@ mod tests {
             assert!(total + TIME_RESERVED_FOR_BUILD < DEFAULT_DEADLINE, "{part}");
         }
         let snapshot_size = &LabPart::Lab3B.tests()[1];
-        assert!(time_reserved_for_real_time_run(snapshot_size) > snapshot_size.limit);
+        let reserve = time_reserved_for_real_time_run(snapshot_size);
+        assert!(reserve > seconds(snapshot_size.slowest_seconds()));
     }
 
     #[test]

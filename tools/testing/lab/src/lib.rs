@@ -21,7 +21,9 @@ pub use cargo_messages::{CargoMessages, CompilerError, Executable};
 pub use go_names::go_test_name;
 pub use part::{Lab, LabPart, ParsePartError};
 pub use quiet_cargo::quiet_cargo;
-pub use rubric::{DEFAULT_TIME_LIMIT, GradedTest, time_limit};
+pub use rubric::{
+    DEFAULT_TIME_LIMIT, GradedTest, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, time_limit,
+};
 pub use rust_version::untested_rust_note;
 pub use source_versions::SourceVersions;
 pub use student_files::{STUDENT_FILES, StudentFile};

@@ -3,9 +3,10 @@
 use crate::rust_version::RustVersion;
 use anyhow::{Context, Result, bail, ensure};
 use clap::{CommandFactory, FromArgMatches, Parser};
-use grade::{Clock, HiddenFeedback, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
+use grade::{Clock, HiddenFeedback};
 use jiff::tz::TimeZone;
 use lab::LabPart;
+use lab::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use std::path::PathBuf;
 
 /// The folder of `autograde.tar` that has the hidden tests. A job unpacks it next to its Makefile.
@@ -66,12 +67,16 @@ pub struct Options {
     /// version]
     #[arg(long, value_name = "VERSION")]
     rust_version: Option<RustVersion>,
-    /// The percentage of its points that a submission loses for each day late [default: 10, but on
-    /// Gradescope only with --late-days]
+    #[arg(help = format!(
+        "The percentage of its points that a submission loses for each day late \
+         [default: {LATE_PENALTY_PERCENT_PER_DAY}, but on Gradescope only with --late-days]"
+    ))]
     #[arg(long, value_name = "PERCENT", value_parser = grade::parse_percentage)]
     late_percent: Option<f64>,
-    /// For how many days after the due date submissions are accepted [default: 3, but on Gradescope
-    /// only with --late-percent]
+    #[arg(help = format!(
+        "For how many days after the due date submissions are accepted \
+         [default: {MAX_LATE_DAYS}, but on Gradescope only with --late-percent]"
+    ))]
     #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(..=365))]
     late_days: Option<u32>,
     /// Write the zip for Gradescope instead of the tar for Autolab

@@ -449,7 +449,7 @@ fn run_in_real_time(
             print_notes_of_passed_run(&pass);
             return Ok(RunResult::Passed(pass));
         }
-        Err(TestFailure::Hung(_)) if timeout.as_secs_f64() < time_budget::slowest_seconds(test) => {
+        Err(TestFailure::Hung(_)) if timeout.as_secs_f64() < test.slowest_seconds() => {
             print_line("stopped, because there is not enough time");
             return Ok(RunResult::Inconclusive(Inconclusive::OutOfTime {
                 seeds_passed: 0,

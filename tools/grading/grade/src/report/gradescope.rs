@@ -5,13 +5,14 @@ use super::gradescope_metadata::Metadata;
 use super::reproduce::find_repeat_command;
 use super::table::{format_score_table, format_score_table_without_total};
 use crate::hidden_tests::{HiddenFeedback, is_hidden_problem};
-use crate::late_policy::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, parse_percentage};
+use crate::late_policy::parse_percentage;
 use crate::options::Options;
 use crate::results::{GradingResult, points_to_json};
 use crate::sanitize::{quote_output, truncate_output};
 use anyhow::Result;
 use clap::Args;
 use handin::write_atomically;
+use lab::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use serde_json::json;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -22,10 +23,16 @@ pub struct GradescopeOptions {
     /// Also write the scores to this file, in the format of Gradescope's results.json.
     #[arg(long = "gradescope", id = "gradescope", value_name = "FILE")]
     pub results_file: Option<PathBuf>,
-    /// On Gradescope, deduct this percentage for each day late. Default: 10 with --late-days.
+    #[arg(help = format!(
+        "On Gradescope, deduct this percentage for each day late. \
+         Default: {LATE_PENALTY_PERCENT_PER_DAY} with --late-days"
+    ))]
     #[arg(long, value_name = "PERCENT", value_parser = parse_percentage, requires = "gradescope")]
     late_percent: Option<f64>,
-    /// On Gradescope, give no points after this many days late. Default: 3 with --late-percent.
+    #[arg(help = format!(
+        "On Gradescope, give no points after this many days late. \
+         Default: {MAX_LATE_DAYS} with --late-percent"
+    ))]
     #[arg(long, value_name = "DAYS", requires = "gradescope")]
     late_days: Option<u32>,
 }
