@@ -115,7 +115,7 @@ impl Configuration {
         }
         let settings = remembered.with_arguments(arguments)?;
         if arguments.retest {
-            setup.rubric = Rubric::current();
+            setup.rubric = crate::course::rubric();
         }
 
         let description = settings.describe();

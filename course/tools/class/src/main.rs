@@ -29,6 +29,7 @@
 mod batch;
 mod cli;
 mod configuration;
+mod course;
 mod grader_args;
 mod grading;
 mod import;

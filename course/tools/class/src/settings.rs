@@ -2,11 +2,11 @@
 //! gives it another value or resets it.
 
 use crate::cli::Arguments;
+use crate::course::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use crate::grader_args::GraderArgs;
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::model::lateness::{LatePolicy, parse_deadline, parse_time_with_offset};
 use anyhow::{Context, Result, ensure};
-use grade::lab::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use jiff::SignedDuration;
 use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};

@@ -137,7 +137,7 @@ mod tests {
             "helper",
         ];
         let warnings = compare_with_rubric(&names.map(String::from).into(), LabPart::Lab2A);
-        assert_eq!(warnings.len(), 2, "{warnings:?}");
+        assert_eq!(warnings.len(), LabPart::Lab2A.tests().len(), "{warnings:?}");
         assert!(warnings[0].contains("test_new_2a is not graded"));
         assert!(warnings[1].contains("test_re_election_2a cannot be graded"));
     }

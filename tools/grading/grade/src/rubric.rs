@@ -38,7 +38,7 @@ impl Rubric {
     }
 
     /// Reads a rubric that was stored as JSON.
-    pub(crate) fn read(path: &str) -> Result<Rubric> {
+    pub fn read(path: &str) -> Result<Rubric> {
         let bytes = fs::read(path).context("cannot read it")?;
         serde_json::from_slice(&bytes).context("it is damaged")
     }
@@ -65,7 +65,7 @@ impl Rubric {
     }
 
     /// Returns those of `tests` that this rubric has, with this rubric's names and points.
-    pub(crate) fn apply_to(&self, tests: &[GradedTest]) -> &'static [GradedTest] {
+    pub fn apply_to(&self, tests: &[GradedTest]) -> &'static [GradedTest] {
         let apply = |test: &GradedTest| {
             let row = self.0.iter().find(|row| row.function == test.function)?;
             Some(GradedTest {

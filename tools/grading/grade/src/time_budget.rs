@@ -166,11 +166,12 @@ mod tests {
             let timeout =
                 time_for_next_run(time_left, reserve(test), later_reserve, Duration::ZERO)
                     .min(max_run_time(test));
-            time_left -= if i < hanging_tests {
+            let used = if i < hanging_tests {
                 timeout
             } else {
                 seconds(test.seconds)
             };
+            time_left = time_left.saturating_sub(used);
             timeouts.push(timeout);
         }
         timeouts
@@ -202,7 +203,10 @@ mod tests {
         for part in [LabPart::Lab2, LabPart::Lab2D, LabPart::Lab3] {
             let reserves = part.tests().iter().map(time_reserved_for_real_time_run);
             let total: Duration = reserves.sum();
-            assert!(total + TIME_RESERVED_FOR_BUILD < DEFAULT_DEADLINE, "{part}");
+            assert!(
+                total + TIME_RESERVED_FOR_BUILD < DEFAULT_DEADLINE,
+                "a slow solution needs {total:?} for part {part}. Grade its parts separately."
+            );
         }
         let snapshot_size = &LabPart::Lab3B.tests()[1];
         let reserve = time_reserved_for_real_time_run(snapshot_size);

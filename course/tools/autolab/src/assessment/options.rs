@@ -317,7 +317,13 @@ pub fn parse_test_command_line(args: &str) -> Options {
     let args = ["assessment", "lab.tar"]
         .into_iter()
         .chain(args.split_whitespace());
-    Options::parse_args(args.map(str::to_string)).unwrap()
+    let mut options = Options::parse_args(args.map(str::to_string)).unwrap();
+    // A course may change its own rubric, so the tests use that of a release.
+    let sample = "course/promises/stored/rubric-47e95473.json";
+    let path = lab::workspace_root().unwrap().join(sample);
+    let rubric = grade::Rubric::read(path.to_str().unwrap()).unwrap();
+    options.grading = options.grading.with_rubric(rubric);
+    options
 }
 
 #[cfg(test)]
@@ -405,7 +411,7 @@ mod tests {
         assert!(!args("--gradescope").contains("--late"));
         let with_policy = args("--gradescope --late-percent 20");
         assert!(
-            with_policy.ends_with(" --late-percent=20 --late-days=3"),
+            with_policy.ends_with(&format!(" --late-percent=20 --late-days={MAX_LATE_DAYS}")),
             "{with_policy}"
         );
     }

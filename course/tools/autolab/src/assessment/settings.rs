@@ -174,12 +174,14 @@ mod tests {
 
     #[test]
     fn the_yaml_has_the_late_policy_and_distant_dates_in_the_course_time_zone() {
-        let yaml = render_sample_yaml(&parse_test_command_line("--name lab --timeout 600"));
+        let args = "--name lab --timeout 600 --late-days 3";
+        let yaml = render_sample_yaml(&parse_test_command_line(args));
+        let percent = lab::LATE_PENALTY_PERCENT_PER_DAY;
         for expected in [
             "  handin_filename: lab3-handin.tar\n",
             "  handout: lab.tar\n  writeup: lab3.html\n",
             "  autograde_image: lab\n  autograde_timeout: 600\n",
-            "late_penalty:\n  kind: percent\n  value: 10.0\n",
+            &format!("late_penalty:\n  kind: percent\n  value: {percent:?}\n"),
             // The lab is due after 21 days, and late submissions are accepted for 3 more.
             "  start_at: '2036-03-10 00:00:00 +0100'\n",
             "  due_at: '2036-03-31 23:59:59 +0200'\n",

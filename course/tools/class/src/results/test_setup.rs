@@ -34,7 +34,7 @@ impl TestSetup {
     /// Returns the setup of a class that has never been graded.
     pub fn new() -> TestSetup {
         TestSetup {
-            rubric: Rubric::current(),
+            rubric: crate::course::rubric(),
             first_seed: None,
             legacy: None,
             unstored_logs: Vec::new(),

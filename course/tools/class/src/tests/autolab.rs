@@ -2,6 +2,7 @@
 
 use super::evenings::world::{DAY, HOUR};
 use super::{TestClass, assert_contains, pack};
+use crate::course::tests_of;
 use crate::model::lateness::parse_deadline;
 use grade::lab::LabPart;
 use jiff::SignedDuration;
@@ -141,7 +142,7 @@ fn only_a_correction_changes_the_grade_type() {
 #[test]
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn each_score_reaches_its_problem_when_only_some_tests_run() {
-    let tests = LabPart::Lab2.tests();
+    let tests = tests_of(LabPart::Lab2);
     let extra_tests = LabPart::Lab2.default_extra_tests();
     let regular = tests[4].problem;
     let extra = extra_tests[1].problem;

@@ -321,7 +321,9 @@ impl<'a> GradingSession<'a> {
     /// Stores a result for each of the `uploads`, so that no run starts the grader.
     fn store_test_results<'u>(&self, uploads: impl Iterator<Item = &'u Upload>) {
         let args: Vec<OsString> = self.grader_args.iter().map(OsString::from).collect();
-        let options = parse_options(&args).unwrap();
+        let options = parse_options(&args)
+            .unwrap()
+            .with_rubric(crate::course::rubric());
         let results = ResultsFolder {
             path: self.class.path("results"),
         };

@@ -5,6 +5,7 @@
 
 use super::printed_questions::parse_questions;
 use super::{TestClass, assert_contains, pack};
+use crate::course::tests_of;
 use grade::lab::LabPart;
 use serde_json::{Map, json};
 use std::fs;
@@ -21,7 +22,7 @@ fn read_export(name: &str) -> String {
 /// Adds a `file` that passes the first tests of `part`, as far as `points` allow.
 fn submit(class: &TestClass, part: LabPart, file: &str, mut points: f64) {
     let mut scores = Map::new();
-    for test in part.tests() {
+    for test in tests_of(part) {
         let score = points.min(test.points);
         points -= score;
         scores.insert(test.problem.into(), json!(score));

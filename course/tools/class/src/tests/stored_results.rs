@@ -1,6 +1,7 @@
 //! A test's outcome is a stored fact, and points are arithmetic on top of it.
 
 use super::{TestClass, assert_contains, format_log};
+use crate::course::tests_of;
 use grade::lab::LabPart;
 use serde_json::{Value, json};
 
@@ -22,7 +23,7 @@ fn submit_outcomes(class: &TestClass, student: &str, outcomes: &[(&str, bool)]) 
 }
 
 fn outcomes_of_2a(passes: [bool; 2]) -> Vec<(&'static str, bool)> {
-    let names = LabPart::Lab2A.tests().iter().map(|test| test.problem);
+    let names = tests_of(LabPart::Lab2A).iter().map(|test| test.problem);
     names.zip(passes).collect()
 }
 
@@ -118,8 +119,7 @@ fn an_update_is_tested_only_on_request() {
 #[test]
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn a_test_that_an_update_adds_counts_only_on_request() {
-    let tests = LabPart::Lab2C
-        .tests()
+    let tests = tests_of(LabPart::Lab2C)
         .iter()
         .chain(LabPart::Lab2C.default_extra_tests());
     let outcomes: Vec<(&str, bool)> = tests.map(|test| (test.problem, true)).collect();
@@ -178,8 +178,7 @@ fn a_stored_bug_of_the_hunt_and_a_stored_failure_of_a_gate_cost_what_the_policy_
     let class = TestClass::new("");
     submit_outcomes(&class, "anna", &[]);
     let [regular, extra] = ["test_persist1_2c", "test_late_votes_extra"].map(|function| {
-        let mut tests = LabPart::Lab2C
-            .tests()
+        let mut tests = tests_of(LabPart::Lab2C)
             .iter()
             .chain(LabPart::Lab2C.default_extra_tests());
         tests
@@ -257,7 +256,7 @@ fn another_first_seed_lasts_for_one_run() {
 fn feedback_has_one_total_no_json_and_a_command_for_each_failed_test() {
     let class = TestClass::new("");
     submit_outcomes(&class, "anna", &[]);
-    let [first, second] = [0, 1].map(|index| LabPart::Lab2A.tests()[index].problem);
+    let [first, second] = [0, 1].map(|index| tests_of(LabPart::Lab2A)[index].problem);
     let tests = json!({"Tests": {first: {"passed": true}, second: {"hint": "no leader"}}});
     let scores = json!({"scores": {first: 5, second: 0}});
     class.write(
@@ -282,7 +281,7 @@ fn feedback_has_one_total_no_json_and_a_command_for_each_failed_test() {
 
 #[test]
 fn a_review_note_reaches_the_scores_whichever_tests_count() {
-    let [first, second] = [0, 1].map(|index| LabPart::Lab2A.tests()[index].problem);
+    let [first, second] = [0, 1].map(|index| tests_of(LabPart::Lab2A)[index].problem);
     let passed = json!({"passed": true});
     let flagged = json!({"passed": true, "remark": "a static", "look": true});
     let current = json!({"Tests": {first: passed, second: passed}, "Review": ["a static"]});

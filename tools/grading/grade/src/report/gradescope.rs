@@ -217,7 +217,7 @@ mod tests {
             (None, None, None),
             (Some(20.0), None, Some(40.0)),
             (Some(60.0), None, Some(100.0)),
-            (None, Some(2), Some(20.0)),
+            (None, Some(2), Some(2.0 * LATE_PENALTY_PERCENT_PER_DAY)),
             (None, Some(1), Some(100.0)),
         ] {
             let options = GradescopeOptions {

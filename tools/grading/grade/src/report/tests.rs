@@ -169,6 +169,11 @@ fn a_build_failure_earns_the_configured_credit() {
 fn feedback_has_one_total_and_a_command_for_each_failed_test() {
     let run = "cargo test -p kvraft --test test_test -- --exact test_persist_one_client_3a";
     let simulated = "simulated with seed 7: it hung";
+    let [full, extra] = [false, true].map(|is_bonus| {
+        let tests = LabPart::Lab3A.tests().iter();
+        let counted = tests.filter(|test| test.is_extra_credit == is_bonus);
+        counted.map(|test| test.points).sum::<f64>()
+    });
     for (args, failure, settings) in [
         ("", "it hung", "LAB_GRADED=1 "),
         ("", simulated, "LAB_GRADED=1 LAB_SIM=1 LAB_SEED=7 "),
@@ -179,7 +184,8 @@ fn feedback_has_one_total_and_a_command_for_each_failed_test() {
         result.tests[1].reason = Some(failure.into());
         let text = format_feedback(&result, &parse_test_command_line(args));
         let ending = format!(
-            "\n5 of 7.5 points\nFull marks are 45 points. The other 15 are extra credit.\n\n\
+            "\n5 of 7.5 points\n\
+             Full marks are {full} points. The other {extra} are extra credit.\n\n\
              To repeat a failed test, run its command in your copy of the lab:\n  {settings}{run}\n"
         );
         assert!(text.ends_with(&ending), "{text}");

@@ -1,6 +1,7 @@
 //! Renders a class as each course system exports it at a given time.
 
 use super::world::{DAY, DEADLINE_UNIX_SECONDS, HOUR, Person, Team, Upload, UploadKind};
+use crate::course::tests_of;
 use crate::model::lms::{self, CourseSystem};
 use crate::tests::{TestClass, create_git_history, pack, pack_raft_source};
 use grade::lab::LabPart;
@@ -204,7 +205,7 @@ impl Downloader {
     }
 
     pub fn fetch_roster(&self, class: &TestClass, teams: &mut [Team], now: i64) {
-        let problems = Vec::from_iter(LabPart::Lab2B.tests().iter().map(|test| test.problem));
+        let problems = Vec::from_iter(tests_of(LabPart::Lab2B).iter().map(|test| test.problem));
         let autolab_header = format!(
             "Submission Time,Email,Total,{},First name,Last name\n",
             problems.join(",")
@@ -240,7 +241,7 @@ impl Downloader {
         match self.system.name {
             "Autolab" => {
                 let time = time("%Y-%m-%d %H:%M:%S +0000").unwrap_or_default();
-                let scores = ",".repeat(LabPart::Lab2B.tests().len());
+                let scores = ",".repeat(tests_of(LabPart::Lab2B).len());
                 format!("{time},{email},0.0{scores},{first},{last}\n")
             }
             "Moodle" => {
