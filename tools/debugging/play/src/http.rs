@@ -126,9 +126,7 @@ fn rebuild_and_reload(mut stream: TcpStream, session: &Session) -> Result<()> {
 }
 
 fn error_page(error: &Error) -> String {
-    let text = format!("{error:#}")
-        .replace('&', "&amp;")
-        .replace('<', "&lt;");
+    let text = harness::escape_html(&format!("{error:#}"));
     format!(
         "<!DOCTYPE html><html lang=\"en\"><meta charset=\"utf-8\"><title>make play</title>\
          <style>:root {{ color-scheme: light dark }} pre {{ white-space: pre-wrap }}</style>\

@@ -117,10 +117,9 @@ fn with_saved_steps(run: &SimulatedRun) -> SimulatedRun {
     run
 }
 
-fn escape_html(text: &str) -> String {
-    text.replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('>', "&gt;")
+/// Escapes `text` as the content of an HTML element. The result is not suitable for an attribute.
+pub fn escape_html(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;")
 }
 
 /// Returns the time of the operation or command event that is the failure's focus, if there is one.

@@ -105,12 +105,9 @@ pub fn replace_control_chars(text: &str) -> String {
     text.replace(is_unsafe_to_display, " ")
 }
 
-/// Escapes `text` as the content of an HTML or XML element, and replaces control characters with
-/// spaces. Quotes are not escaped, so the result is not suitable for an attribute.
+/// Like [`harness::escape_html`], but also replaces control characters with spaces.
 pub fn escape_html(text: &str) -> String {
-    replace_control_chars(text)
-        .replace('&', "&amp;")
-        .replace('<', "&lt;")
+    harness::escape_html(&replace_control_chars(text))
 }
 
 /// Returns whether `c` can move the cursor, break or reorder a line, or make an XML file invalid.
