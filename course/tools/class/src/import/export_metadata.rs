@@ -73,8 +73,8 @@ pub fn lacks_blackboard_files(paths: &[PathBuf]) -> bool {
 /// Returns a file's text without a byte-order mark, or an empty string if there is no such file.
 fn read_lossy(path: &Path) -> String {
     let bytes = fs::read(path).unwrap_or_default();
-    let text = String::from_utf8_lossy(&bytes);
-    text.trim_start_matches('\u{feff}').to_string()
+    let (text, ..) = encoding_rs::UTF_8.decode(&bytes);
+    text.into_owned()
 }
 
 /// Reads the author from a Blackboard receipt, which has a line such as `Name: Anna Bell (abell)`.

@@ -3,6 +3,8 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use calamine::{Data, Reader, SheetType, Xlsx, XlsxError};
+use encoding_rs::{Encoding, UTF_8};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::Cursor;
 
@@ -69,19 +71,10 @@ pub fn cell(row: &[String], column: usize) -> &str {
     row.get(column).map_or("", |cell| cell.trim())
 }
 
-/// Decodes UTF-8 or UTF-16, and keeps any byte-order mark.
-fn decode(bytes: &[u8]) -> Result<String> {
-    let decode_utf16 = |to_unit: fn([u8; 2]) -> u16| {
-        let (pairs, _) = bytes.as_chunks::<2>();
-        let units: Vec<u16> = pairs.iter().copied().map(to_unit).collect();
-        String::from_utf16(&units).ok()
-    };
-    // In UTF-16 without a byte-order mark, every other byte of ASCII text is zero.
-    let text = match bytes {
-        [0xff, 0xfe, ..] | [1..=255, 0, ..] => decode_utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=255, ..] => decode_utf16(u16::from_be_bytes),
-        _ => String::from_utf8(bytes.to_vec()).ok(),
-    };
+/// Decodes UTF-8, or UTF-16 that starts with a byte-order mark. The result keeps the mark.
+fn decode(bytes: &[u8]) -> Result<Cow<'_, str>> {
+    let encoding = Encoding::for_bom(bytes).map_or(UTF_8, |(encoding, _)| encoding);
+    let text = encoding.decode_without_bom_handling_and_without_replacement(bytes);
     text.with_context(|| {
         let valid_length = str::from_utf8(bytes).map_or_else(|e| e.valid_up_to(), str::len);
         let line = 1 + count_bytes(&bytes[..valid_length], find_newline(bytes));

@@ -45,7 +45,6 @@ fn a_roster_is_read_as_people_save_it() {
         format!("```\n{table}```\n").into(),
         utf16(u16::to_le_bytes, "\u{feff}"),
         utf16(u16::to_be_bytes, "\u{feff}"),
-        utf16(u16::to_le_bytes, ""),
         include_bytes!("second-sheet.xlsx").to_vec(),
     ] {
         assert_eq!(names(&bytes), ["Bell, Anna", "Zoë Ek"]);
@@ -54,6 +53,7 @@ fn a_roster_is_read_as_people_save_it() {
     }
     for (bytes, message) in [
         (&b"Name\nAnna\nZo\xeb\n"[..], "line 3 is not UTF-8"),
+        (&utf16(u16::to_le_bytes, ""), "is not UTF-8"),
         (b"\xd0\xcf\x11\xe0", "an old workbook"),
         (b"PK\x03\x04", "damaged or is not an Excel workbook"),
         (b"Anna\nBen\n", "no column of names"),
