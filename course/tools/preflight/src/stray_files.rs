@@ -10,6 +10,7 @@ use lab::STUDENT_FILES;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use walkdir::WalkDir;
 
 const LAB_PACKAGES: [&str; 2] = ["raft", "kvraft"];
 const MODEL_ANSWER_DIR: &str = "course/right/model";
@@ -144,15 +145,12 @@ fn distinctive_lines(text: &str) -> BTreeSet<String> {
 fn list_files(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     if folder.is_dir() {
-        for entry in fs::read_dir(folder)? {
+        for entry in WalkDir::new(folder).sort_by_file_name() {
             let entry = entry?;
-            if entry.file_type()?.is_dir() {
-                files.extend(list_files(&entry.path())?);
-            } else if entry.file_type()?.is_file() {
-                files.push(entry.path());
+            if entry.file_type().is_file() {
+                files.push(entry.into_path());
             }
         }
     }
-    files.sort();
     Ok(files)
 }

@@ -14,6 +14,7 @@ use std::fs::{self, File};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
+use walkdir::WalkDir;
 use xshell::{Cmd, Shell, cmd};
 
 /// Every copy has the same path, so that build artifacts do not pile up.
@@ -89,16 +90,12 @@ fn touch_lab_sources(workspace: &Path) -> Result<()> {
 /// Lists the regular files under a folder, in sorted order, without following links.
 pub fn list_files(folder: &Path) -> Result<Vec<PathBuf>> {
     let mut files = Vec::new();
-    for entry in fs::read_dir(folder)? {
+    for entry in WalkDir::new(folder).sort_by_file_name() {
         let entry = entry?;
-        let file_type = entry.file_type()?;
-        if file_type.is_dir() {
-            files.extend(list_files(&entry.path())?);
-        } else if file_type.is_file() {
-            files.push(entry.path());
+        if entry.file_type().is_file() {
+            files.push(entry.into_path());
         }
     }
-    files.sort();
     Ok(files)
 }
 

@@ -10,6 +10,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::io;
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use walkdir::WalkDir;
 
 /// The top-level entries of the workspace that a build needs. The first entry must be a directory,
 /// because copying it also creates the destination.
@@ -125,27 +126,17 @@ pub fn fingerprint(workspace: &Path) -> io::Result<u64> {
 
 /// Copies a directory recursively, skipping symlinks and special files. The copies get the
 /// modification time `mtime`, or keep the original one if it is `None`.
+///
+/// If another thread removes `to`, this fails instead of creating it again.
 pub(crate) fn copy_dir(from: &Path, to: &Path, mtime: Option<SystemTime>) -> io::Result<()> {
     fs::create_dir_all(to)?;
-    copy_dir_entries(from, to, mtime)
-}
-
-/// Copies the contents of `from` into the existing directory `to`. If another thread removes `to`,
-/// this fails instead of creating it again.
-fn copy_dir_entries(from: &Path, to: &Path, mtime: Option<SystemTime>) -> io::Result<()> {
-    for entry in fs::read_dir(from)? {
+    for entry in WalkDir::new(from).min_depth(1) {
         let entry = entry?;
-        let file_type = entry.file_type()?;
-        let destination = to.join(entry.file_name());
-        if file_type.is_dir() {
-            if let Err(error) = fs::create_dir(&destination)
-                && !destination.is_dir()
-            {
-                return Err(error);
-            }
-            copy_dir_entries(&entry.path(), &destination, mtime)?;
-        } else if file_type.is_file() {
-            copy_file(&entry.path(), &destination, mtime)?;
+        let destination = to.join(entry.path().strip_prefix(from).map_err(io::Error::other)?);
+        if entry.file_type().is_dir() && !destination.is_dir() {
+            fs::create_dir(&destination)?;
+        } else if entry.file_type().is_file() {
+            copy_file(entry.path(), &destination, mtime)?;
         }
     }
     Ok(())
@@ -166,7 +157,6 @@ fn copy_file(from: &Path, to: &Path, mtime: Option<SystemTime>) -> io::Result<()
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::path::PathBuf;
     use std::process::Command;
     use tempfile::TempDir;
 
@@ -240,15 +230,10 @@ mod tests {
     #[test]
     fn a_copy_has_every_file_that_the_grader_includes() {
         let copy = copy_this_workspace();
-        let mut pending: Vec<PathBuf> = vec![
-            copy.path().join("tools/grading"),
-            copy.path().join("tools/testing/lab"),
-        ];
-        while let Some(path) = pending.pop() {
-            if path.is_dir() {
-                let entries = fs::read_dir(&path).unwrap();
-                pending.extend(entries.map(|entry| entry.unwrap().path()));
-            } else if path.extension().is_some_and(|extension| extension == "rs") {
+        let dirs = ["tools/grading", "tools/testing/lab"].map(|dir| copy.path().join(dir));
+        for entry in dirs.iter().flat_map(WalkDir::new) {
+            let path = entry.unwrap().into_path();
+            if path.extension().is_some_and(|extension| extension == "rs") {
                 let text = fs::read_to_string(&path).unwrap();
                 for rest in text.split("include_str!(\"").skip(1) {
                     let included = path.with_file_name(rest.split('"').next().unwrap());

@@ -5,6 +5,7 @@ use std::fs;
 use std::io;
 use std::path::Path;
 use tar::{Builder, EntryType, Header};
+use walkdir::WalkDir;
 
 /// The modification time for archives that must be reproducible: January 1, 2026.
 pub const FIXED_MTIME: u64 = 1_767_225_600;
@@ -38,18 +39,11 @@ impl TarWriter {
     /// Recursively adds all files under `root`, with paths relative to it. The result is
     /// reproducible, because the files are sorted by name and all get [`FIXED_MTIME`].
     pub fn add_tree(&mut self, root: &Path) -> io::Result<()> {
-        self.add_subtree(root, Path::new(""))
-    }
-
-    fn add_subtree(&mut self, root: &Path, subdirectory: &Path) -> io::Result<()> {
-        let mut entries = fs::read_dir(root.join(subdirectory))?.collect::<io::Result<Vec<_>>>()?;
-        entries.sort_by_key(fs::DirEntry::file_name);
-        for entry in entries {
-            let name = subdirectory.join(entry.file_name());
-            if entry.file_type()?.is_dir() {
-                self.add_subtree(root, &name)?;
-            } else {
-                self.add_file(&name, &fs::read(entry.path())?, FIXED_MTIME)?;
+        for entry in WalkDir::new(root).min_depth(1).sort_by_file_name() {
+            let entry = entry?;
+            if !entry.file_type().is_dir() {
+                let name = entry.path().strip_prefix(root).map_err(io::Error::other)?;
+                self.add_file(name, &fs::read(entry.path())?, FIXED_MTIME)?;
             }
         }
         Ok(())

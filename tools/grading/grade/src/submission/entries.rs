@@ -9,11 +9,12 @@ use flate2::read::MultiGzDecoder;
 use handin::MAX_FILE_BYTES;
 use lab::StudentFile;
 use std::cell::OnceCell;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Cursor, ErrorKind, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 use tar::{Archive, EntryType};
+use walkdir::WalkDir;
 use zip::ZipArchive;
 use zip::result::ZipError;
 
@@ -197,17 +198,16 @@ impl Entry {
 /// Appends all files under `dir` to `entries`, with `prefix` in front of their names. Symlinks are
 /// not followed.
 pub(super) fn list_dir(dir: &Path, prefix: &str, entries: &mut Vec<Entry>) -> io::Result<()> {
-    for dir_entry in fs::read_dir(dir)? {
-        let dir_entry = dir_entry?;
-        let name = format!("{prefix}{}", dir_entry.file_name().to_string_lossy());
-        let metadata = dir_entry.metadata()?;
-        if metadata.is_dir() {
-            list_dir(&dir_entry.path(), &format!("{name}/"), entries)?;
-        } else if metadata.is_file() {
+    for dir_entry in WalkDir::new(dir).min_depth(1) {
+        let path = dir_entry?.into_path();
+        let relative_path = path.strip_prefix(dir).map_err(io::Error::other)?;
+        let name = format!("{prefix}{}", relative_path.display());
+        let metadata = path.symlink_metadata()?;
+        if metadata.is_file() {
             let mtime = metadata.modified()?.duration_since(UNIX_EPOCH);
             let mtime = mtime.unwrap_or_default().as_secs();
-            entries.push(Entry::on_disk(name, mtime, &dir_entry.path()));
-        } else {
+            entries.push(Entry::on_disk(name, mtime, &path));
+        } else if !metadata.is_dir() {
             entries.push(Entry::new(name, 0, EntryContent::NotRegularFile));
         }
     }
