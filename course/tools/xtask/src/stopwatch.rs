@@ -1,8 +1,9 @@
 //! Measures the real time and the CPU time that checks take.
 
+use procfs_core::FromRead;
+use procfs_core::process::Stat;
 use rustix::param::clock_ticks_per_second;
 use std::fmt;
-use std::fs;
 use std::time::Instant;
 
 /// Displays the time since it was started, such as "12 s (20 CPU s)".
@@ -33,9 +34,6 @@ impl fmt::Display for Stopwatch {
 
 /// Returns the CPU time of all commands that have ended, or `None` outside Linux.
 fn read_children_cpu_ticks() -> Option<u64> {
-    let stat = fs::read_to_string("/proc/self/stat").ok()?;
-    let (_, after_name) = stat.rsplit_once(") ")?;
-    // These are cutime and cstime in proc_pid_stat(5).
-    let fields = after_name.split(' ').skip(13).take(2);
-    fields.map(|field| field.parse::<u64>().ok()).sum()
+    let stat = Stat::from_file("/proc/self/stat").ok()?;
+    u64::try_from(stat.cutime + stat.cstime).ok()
 }

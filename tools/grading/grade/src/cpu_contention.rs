@@ -9,7 +9,7 @@
 //! - The container or the machine is short of memory, so threads wait for their pages.
 
 use crate::memory_pressure::MemoryStalls;
-use crate::procfs::ProcessStat;
+use crate::procfs;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -122,7 +122,7 @@ impl CpuTicks {
     /// Reads the current counts. Returns `None` on systems without `/proc`.
     fn read() -> Option<CpuTicks> {
         let proc_stat = std::fs::read_to_string("/proc/stat").ok()?;
-        let own_ticks = ProcessStat::read_current()?.cpu_ticks;
+        let own_ticks = procfs::cpu_ticks(&procfs::current_process()?);
         #[cfg(all(target_os = "linux", not(as_macos)))]
         if let Ok(affinity) = rustix::thread::sched_getaffinity(None) {
             return CpuTicks::parse(&proc_stat, own_ticks, |core| affinity.is_set(core));

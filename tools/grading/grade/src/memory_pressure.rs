@@ -3,6 +3,7 @@
 //! Near its memory limit, a container is not always killed. The kernel may instead keep evicting
 //! its programs' code and reading it again, which stalls them.
 
+use procfs_core::{FromRead, MemoryPressure};
 use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,7 +14,10 @@ pub struct MemoryStalls(Vec<Option<Duration>>);
 impl MemoryStalls {
     pub fn read() -> MemoryStalls {
         let memberships = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-        let read = |path: PathBuf| parse_stall_time(&fs::read_to_string(path).ok()?);
+        let read = |path: PathBuf| {
+            let pressure = MemoryPressure::from_file(path).ok()?;
+            Some(Duration::from_micros(pressure.some.total))
+        };
         MemoryStalls(pressure_files(&memberships).into_iter().map(read).collect())
     }
 
@@ -39,26 +43,17 @@ fn pressure_files(memberships: &str) -> Vec<PathBuf> {
     ]
 }
 
-/// Returns how long at least one process was stalled, which a line such as
-/// `some avg10=0.00 avg60=0.00 avg300=0.00 total=31939` gives in microseconds.
-fn parse_stall_time(text: &str) -> Option<Duration> {
-    let line = text.lines().find(|line| line.starts_with("some "))?;
-    let (_, microseconds) = line.rsplit_once("total=")?;
-    microseconds.parse().ok().map(Duration::from_micros)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn the_counter_that_gained_most_decides() {
-        let stalls = |totals: [&str; 3]| {
-            let text = |total| format!("some avg10=9.00 total={total}\nfull avg10=0.00 total=1\n");
-            MemoryStalls(totals.map(|total| parse_stall_time(&text(total))).into())
+        let stalls = |seconds: [Option<u64>; 3]| {
+            MemoryStalls(seconds.map(|total| total.map(Duration::from_secs)).into())
         };
-        let before = stalls(["", "1000000", "90000000"]);
-        let after = stalls(["7000000", "4000000", "91000000"]);
+        let before = stalls([None, Some(1), Some(90)]);
+        let after = stalls([Some(7), Some(4), Some(91)]);
         assert_eq!(after.since(&before), Duration::from_secs(3));
     }
 

@@ -5,7 +5,7 @@
 //! of the grader. The user's other processes are not descendants and are never killed. On other
 //! systems, the grader cannot find its descendants.
 
-use crate::procfs::ProcessStat;
+use crate::procfs;
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, wait};
 use std::time::{Duration, Instant};
 
@@ -50,11 +50,11 @@ pub fn kill_descendants() {
 
 /// Returns all descendants of this process, in breadth-first order.
 fn find_descendants() -> Vec<Pid> {
-    let mut unvisited: Vec<ProcessStat> = ProcessStat::read_all().collect();
+    let mut unvisited = Vec::from_iter(procfs::all_processes());
     let mut tree = vec![getpid().as_raw_nonzero().get()];
     let mut next = 0;
     while let Some(&parent) = tree.get(next) {
-        let children = unvisited.extract_if(.., |process| process.parent_pid == parent);
+        let children = unvisited.extract_if(.., |process| process.ppid == parent);
         tree.extend(children.map(|child| child.pid));
         next += 1;
     }

@@ -1,7 +1,8 @@
 //! The signals that stop the grader.
 
+use procfs_core::FromRead;
+use procfs_core::process::Status;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
-use std::fs;
 
 /// Returns the signals that the grader should handle by stopping: `SIGHUP`, `SIGINT` and `SIGTERM`.
 ///
@@ -9,14 +10,12 @@ use std::fs;
 /// would defeat `nohup`. If the system does not say which signals are ignored, `SIGHUP` is left
 /// out.
 pub fn termination_signals() -> Vec<i32> {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    signals_not_ignored_in(&status)
+    let status = Status::from_file("/proc/self/status").ok();
+    signals_not_ignored_in(status.map(|status| status.sigign))
 }
 
-fn signals_not_ignored_in(status: &str) -> Vec<i32> {
+fn signals_not_ignored_in(mask: Option<u64>) -> Vec<i32> {
     let bit = |signal: i32| 1 << (signal - 1);
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    let mask = mask.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok());
     let ignored = mask.unwrap_or(bit(SIGHUP));
     let mut signals = vec![SIGHUP, SIGINT, SIGTERM];
     signals.retain(|&signal| ignored & bit(signal) == 0);
@@ -29,15 +28,12 @@ mod tests {
 
     #[test]
     fn an_ignored_signal_stays_ignored() {
-        for (status, expected) in [
-            (
-                "SigIgn:\t0000000000001000\n",
-                &[SIGHUP, SIGINT, SIGTERM][..],
-            ),
-            ("SigIgn:\t0000000000001001\n", &[SIGINT, SIGTERM]),
-            ("", &[SIGINT, SIGTERM]),
+        for (mask, expected) in [
+            (Some(0x1000), &[SIGHUP, SIGINT, SIGTERM][..]),
+            (Some(0x1001), &[SIGINT, SIGTERM]),
+            (None, &[SIGINT, SIGTERM]),
         ] {
-            assert_eq!(signals_not_ignored_in(status), expected, "{status}");
+            assert_eq!(signals_not_ignored_in(mask), expected, "{mask:?}");
         }
     }
 }

@@ -3,6 +3,8 @@
 
 use crate::process::Process;
 use anyhow::Result;
+use procfs_core::FromRead;
+use procfs_core::process::{Stat, Status};
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -35,17 +37,12 @@ pub fn measure_until_exit(process: &mut Process) -> Result<Usage> {
 
 /// Reads a folder of `/proc`, if it is that of a running child of `parent`.
 fn read_child_usage(folder: &Path, parent: u32) -> Option<Usage> {
-    let stat = fs::read_to_string(folder.join("stat")).ok()?;
-    let (_, after_name) = stat.rsplit_once(") ")?;
-    // The fields are numbered as in proc_pid_stat(5): 4 is ppid, 14 is utime and 15 is stime.
-    let field = |number: usize| after_name.split(' ').nth(number - 3)?.parse::<u64>().ok();
-    if field(4)? != u64::from(parent) {
+    let stat = Stat::from_file(folder.join("stat")).ok()?;
+    if u32::try_from(stat.ppid) != Ok(parent) {
         return None;
     }
-    let status = fs::read_to_string(folder.join("status")).ok()?;
-    let (_, peak) = status.split_once("VmHWM:")?;
     Some(Usage {
-        cpu_ticks: field(14)? + field(15)?,
-        peak_kib: peak.split_whitespace().next()?.parse().ok()?,
+        cpu_ticks: stat.utime + stat.stime,
+        peak_kib: Status::from_file(folder.join("status")).ok()?.vmhwm?,
     })
 }
