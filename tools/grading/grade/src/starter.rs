@@ -5,15 +5,16 @@ use crate::results::Reason;
 use anyhow::{Context, Result};
 use handin::{Solution, provided_raft};
 use lab::{Lab, LabPart};
+use siphasher::sip::SipHasher13;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// The directory with the starter code, relative to the workspace.
 pub const STARTER_DIR: &str = "course/starter";
 
-/// The directory in [`STARTER_DIR`] with a copy of the starter code for each earlier release,
-/// because students may keep an old handout.
-const EARLIER_STARTERS_DIR: &str = "earlier";
+/// The file in [`STARTER_DIR`] that identifies the starter code of earlier releases, because
+/// students may keep an old handout. Each line has a commit and the [`hash_code`] of each file.
+const EARLIER_HASHES_FILE: &str = "earlier-hashes";
 
 /// The start of the message for unchanged starter code. Stored results contain it, so it must not
 /// change.
@@ -62,20 +63,18 @@ pub fn detect_handed_out_code(
 /// Comments and formatting are ignored. When Lab 3 is graded, `raft.rs` is ignored too, because it
 /// belongs to Lab 2. A student's workspace has no [`STARTER_DIR`], so nothing is detected there.
 fn detect_unchanged_starter(solution: &Solution, workspace: &Path) -> Option<String> {
-    let mut starter_dirs = vec![workspace.join(STARTER_DIR)];
-    if let Ok(releases) = fs::read_dir(starter_dirs[0].join(EARLIER_STARTERS_DIR)) {
-        starter_dirs.extend(releases.flatten().map(|release| release.path()));
-    }
+    let dir = workspace.join(STARTER_DIR);
+    let earlier_hashes = fs::read_to_string(dir.join(EARLIER_HASHES_FILE)).unwrap_or_default();
     let mut unchanged_files = Vec::new();
     for (file, text) in &solution.files {
         if !file.path.starts_with(solution.lab.package()) {
             continue;
         }
-        let is_same = |dir: &PathBuf| {
-            fs::read_to_string(dir.join(file.name))
-                .is_ok_and(|starter| rules::is_same_code(text, &starter))
-        };
-        if !starter_dirs.iter().any(is_same) {
+        let is_current = fs::read_to_string(dir.join(file.name))
+            .is_ok_and(|starter| rules::is_same_code(text, &starter));
+        let is_earlier =
+            hash_code(file.name, text).is_some_and(|hash| earlier_hashes.contains(&hash));
+        if !is_current && !is_earlier {
             return None;
         }
         unchanged_files.push(file.name);
@@ -86,10 +85,19 @@ fn detect_unchanged_starter(solution: &Solution, workspace: &Path) -> Option<Str
     ))
 }
 
+/// Hashes a file's name and its code, without comments and formatting. Returns `None` if the text
+/// has a lexical error.
+fn hash_code(file_name: &str, text: &str) -> Option<String> {
+    let code = rules::tokens_without_docs_and_formatting(text)?.join(" ");
+    let hash = SipHasher13::new().hash(format!("{file_name} {code}").as_bytes());
+    Some(format!("{hash:016x}"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use lab::STUDENT_FILES;
+    use std::process::Command;
 
     fn starter_code(file_name: &str) -> String {
         format!("// {file_name}\nfn f() {{\n    g({file_name:?})\n}}\n")
@@ -132,17 +140,33 @@ mod tests {
     #[test]
     fn the_starter_code_of_an_earlier_release_is_detected() {
         let workspace = lab::workspace_root().unwrap();
-        // A handout has no starter code to compare with.
-        let path = workspace.join(STARTER_DIR).join("earlier/2466f7ce/raft.rs");
-        let Ok(text) = fs::read_to_string(path) else {
-            assert!(!workspace.join(STARTER_DIR).exists());
+        let dir = workspace.join(STARTER_DIR);
+        let Ok(releases) = fs::read_to_string(dir.join(EARLIER_HASHES_FILE)) else {
+            // A handout has no starter code to compare with.
+            assert!(!dir.exists());
             return;
         };
-        let solution = Solution {
-            lab: Lab::Two,
-            files: vec![(&STUDENT_FILES[0], text)],
-        };
-        assert!(detect_unchanged_starter(&solution, &workspace).is_some());
+        for line in releases.lines() {
+            let commit = line.split(' ').next().unwrap();
+            let mut expected_line = commit.to_string();
+            let mut files = Vec::new();
+            for file in STUDENT_FILES {
+                let object = format!("{commit}:{STARTER_DIR}/{}", file.name);
+                let output = Command::new("git").args(["show", &object]).output();
+                let Some(output) = output.ok().filter(|output| output.status.success()) else {
+                    // A shallow clone lacks the earlier releases.
+                    return;
+                };
+                let text = String::from_utf8(output.stdout).unwrap();
+                expected_line += &format!(" {}", hash_code(file.name, &text).unwrap());
+                files.push((file, format!("// A comment\n{text}").replace('\n', "\r\n")));
+            }
+            assert_eq!(line, expected_line, "correct {EARLIER_HASHES_FILE}");
+            for lab in [Lab::Two, Lab::Three] {
+                let files = files.clone();
+                assert!(detect_unchanged_starter(&Solution { lab, files }, &workspace).is_some());
+            }
+        }
     }
 
     #[test]
