@@ -1,6 +1,8 @@
 //! Reads what Gradescope tells a job about its assignment and its submission.
 
 use anyhow::{Context, Result};
+use jiff::Timestamp;
+use jiff::fmt::temporal::Pieces;
 use serde_json::Value;
 use std::fs;
 use std::path::Path;
@@ -60,36 +62,13 @@ impl Metadata {
     }
 }
 
-/// Parses a time such as `2026-12-01T23:59:00.000000-08:00`. A crate for dates would be built in
-/// every autograder's image, and in every student's first `make grade`.
+/// Parses a time such as `2026-12-01T23:59:00.000000-08:00`.
 fn parse_time(text: &str) -> Option<Time> {
-    let text = text.replace('Z', "+00:00");
-    let (local, offset) = text.split_at_checked(text.len().checked_sub("+00:00".len())?)?;
-    let [year, month, day, hour, minute, second] = parse_numbers(local.split('.').next()?)?;
-    let [offset_hours, offset_minutes] = parse_numbers(offset.strip_prefix(['+', '-'])?)?;
-    let sign = if offset.starts_with('-') { -1 } else { 1 };
-    let offset_seconds = sign * (offset_hours * SECONDS_PER_HOUR + offset_minutes * 60);
-    let days = day_number(year, month, day) - day_number(1970, 1, 1);
-    let local_seconds = days * SECONDS_PER_DAY + hour * SECONDS_PER_HOUR + minute * 60 + second;
+    let offset = Pieces::parse(text).ok()?.to_numeric_offset()?;
     Some(Time {
-        unix_seconds: local_seconds - offset_seconds,
-        offset_seconds,
+        unix_seconds: text.parse::<Timestamp>().ok()?.as_second(),
+        offset_seconds: offset.seconds().into(),
     })
-}
-
-fn parse_numbers<const N: usize>(text: &str) -> Option<[i64; N]> {
-    let parse = |word: &str| word.parse::<u16>().ok().map(i64::from);
-    let numbers: Option<Vec<i64>> = text.split(['-', 'T', ':']).map(parse).collect();
-    numbers?.try_into().ok()
-}
-
-/// Numbers the days consecutively. Its years start in March, so that a leap day comes last.
-fn day_number(year: i64, month: i64, day: i64) -> i64 {
-    let year = year - i64::from(month < 3);
-    let leap_days = year / 4 - year / 100 + year / 400;
-    let months_since_march = (month + 9) % 12;
-    // Every five months from March on have 153 days.
-    year * 365 + leap_days + (months_since_march * 153 + 2) / 5 + day
 }
 
 #[cfg(test)]
