@@ -2,10 +2,7 @@
 
 use super::stuck_warning::{self, StuckCallMonitor};
 use super::thread_leaks::BaselineThreads;
-use super::{
-    current_thread, deadlock, final_check, logger, service_observer, state_poller, thread_peak,
-    watchdog,
-};
+use super::{deadlock, final_check, logger, service_observer, state_poller, thread_peak, watchdog};
 use crate::protocol::RunRequest;
 use crate::test::Test;
 use crate::thread_limit::max_pool_threads;
@@ -41,7 +38,7 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     let test_thread = labrpc::deep_stack_builder()
         .name(name.to_string())
         .spawn(move || {
-            current_thread::run_as_test(test);
+            watchdog::run_test_function(test);
             // This cannot fail, because the main thread is waiting for it.
             let _ = done_sender.send(());
         })
