@@ -79,7 +79,10 @@ fn shared_state_is_forbidden() {
         "labrpc::record_thread_allowance(3);",
         "labrpc::record_thread_allowance",
     );
-    assert_forbidden("labrpc::shortage();", "labrpc::shortage");
+    assert_forbidden(
+        "labrpc::resident_memory_mib(1);",
+        "labrpc::resident_memory_mib",
+    );
 }
 
 #[test]
