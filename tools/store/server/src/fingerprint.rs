@@ -5,8 +5,8 @@
 //! fingerprint of the code that wrote it. Other code opens the data only if the user confirms that
 //! the format is the same.
 //!
-//! The reference solution's fingerprint is the word "reference" in every release, because its
-//! format never changes. `build.rs` recognizes it by the hash in `reference-fingerprint`.
+//! The instructors' solution has the fingerprint "reference" in every release, because its format
+//! never changes. `build.rs` recognizes it by the hash in `reference-fingerprint`.
 
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
