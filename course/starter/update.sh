@@ -66,9 +66,16 @@ update_file() {
   if is_same "$1" "$new/$1"; then
     return
   elif [ ! -e "$1" ] || is_same "$1" "$old/$1"; then
+    # The student's code may depend on such a file, for example on a provided Raft.
+    if [ -e "$1" ] && is_listed "$1" "$STUDENT_FILES"; then
+      back_up "$1"
+      echo "replaced, because you had not changed it: $1"
+    fi
     replace_file "$new/$1" "$1"
-  elif is_listed "$1" "$STUDENT_FILES" || is_same "$old/$1" "$new/$1"; then
+  elif is_same "$old/$1" "$new/$1"; then
     echo "kept: $1"
+  elif is_listed "$1" "$STUDENT_FILES"; then
+    echo "kept: $1 (the new handout has a changed version, which you can copy from its archive)"
   else
     merge_file "$1"
   fi

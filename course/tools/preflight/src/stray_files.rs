@@ -14,6 +14,7 @@ use walkdir::WalkDir;
 
 const LAB_PACKAGES: [&str; 2] = ["raft", "kvraft"];
 const MODEL_ANSWER_DIR: &str = "course/right/model";
+const FROZEN_REFERENCE_DIR: &str = "course/right/frozen";
 
 /// Any solution defines these types, and nothing else in the lab does.
 const SOLUTION_TYPES: [&str; 3] = ["Raft", "KVServer", "Clerk"];
@@ -33,8 +34,7 @@ pub struct ChosenFiles {
 /// Removes the files that do not belong in `handout`, and returns their paths.
 ///
 /// # Errors
-/// Fails if another file than the student's four looks like a solution, such as that in
-/// `repository`.
+/// Fails if a file looks like a solution, such as that in `repository`.
 pub fn remove_stray_files(
     handout: &Path,
     repository: &Path,
@@ -45,17 +45,29 @@ pub fn remove_stray_files(
     for package in LAB_PACKAGES {
         used.extend(list_used_files(handout, package)?);
     }
-    let solutions = read_solutions(repository)?;
+    let model_answer = repository.join(MODEL_ANSWER_DIR);
+    let solutions = read_solutions(&[repository, &model_answer])?;
+    // The repository's own four files may hold the starter code, or only a part of a solution.
+    let finished_solutions =
+        read_solutions(&[&model_answer, &repository.join(FROZEN_REFERENCE_DIR)])?;
 
     let mut strays = Vec::new();
     let mut copies = String::new();
     for file in list_files(handout)? {
         let path = file.strip_prefix(handout)?;
-        let is_starter = STUDENT_FILES.iter().any(|own| path == Path::new(own.path));
-        if is_starter || chosen.named.contains(path) {
+        if chosen.named.contains(path) {
             continue;
         }
         let bytes = fs::read(&file)?;
+        if STUDENT_FILES.iter().any(|own| path == Path::new(own.path)) {
+            if is_more_than_starter(&String::from_utf8_lossy(&bytes), &finished_solutions) {
+                copies += &format!(
+                    "\n  {} (from course/starter or course/minimal)",
+                    path.display()
+                );
+            }
+            continue;
+        }
         let belongs = if LAB_PACKAGES.iter().any(|package| path.starts_with(package)) {
             used.contains(&file)
         } else {
@@ -107,10 +119,10 @@ fn list_used_files(handout: &Path, package: &str) -> Result<BTreeSet<PathBuf>> {
     Ok(used)
 }
 
-/// Returns the distinctive lines of each file of the repository's solution and the model answer.
-fn read_solutions(repository: &Path) -> Result<Vec<BTreeSet<String>>> {
+/// Returns the distinctive lines of each file of the solutions in `workspaces`.
+fn read_solutions(workspaces: &[&Path]) -> Result<Vec<BTreeSet<String>>> {
     let mut solutions = Vec::new();
-    for workspace in [repository.to_path_buf(), repository.join(MODEL_ANSWER_DIR)] {
+    for workspace in workspaces {
         for own in STUDENT_FILES {
             let file = workspace.join(own.path);
             let modules = list_files(&file.with_extension(""))?;
@@ -130,6 +142,15 @@ fn is_solution(text: &str, solutions: &[BTreeSet<String>]) -> bool {
         || solutions.iter().any(|solution| {
             solution.intersection(&lines).count() >= MIN_COPIED_LINES.max(solution.len() / 2)
         })
+}
+
+/// Returns whether `text` has three quarters of the lines of one of `solutions`. The starter code
+/// has up to two thirds, because a solution keeps its declarations and comments.
+fn is_more_than_starter(text: &str, solutions: &[BTreeSet<String>]) -> bool {
+    let lines = distinctive_lines(text);
+    solutions.iter().any(|solution| {
+        solution.intersection(&lines).count() >= MIN_COPIED_LINES.max(solution.len() * 3 / 4)
+    })
 }
 
 /// Returns the long lines, without what a diff, a quotation or a comment puts before them.
