@@ -1,8 +1,7 @@
 //! Makes `make` and `cargo test` in a workspace run the submission in `course/sandbox`.
 
 use anyhow::{Result, ensure};
-use std::fs::{self, OpenOptions};
-use std::io::Write;
+use std::fs;
 use std::path::Path;
 use std::process::Command;
 
@@ -31,9 +30,9 @@ pub fn install(workspace: &Path) -> Result<()> {
     fs::create_dir_all(workspace.join(".cargo"))?;
     fs::copy(templates.join("run"), workspace.join(".cargo/run"))?;
     fs::copy(templates.join("GNUmakefile"), workspace.join("GNUmakefile"))?;
-    let mut config = OpenOptions::new()
-        .create(true)
-        .append(true)
-        .open(workspace.join(".cargo/config.toml"))?;
-    Ok(config.write_all(CARGO_CONFIG.as_bytes())?)
+    let config_file = workspace.join(".cargo/config.toml");
+    let mut config = fs::read_to_string(&config_file).unwrap_or_default();
+    // Cargo allows only one runner, and the minimal handout's file ends with its own.
+    config.truncate(config.find("[target.").unwrap_or(config.len()));
+    Ok(fs::write(config_file, config + CARGO_CONFIG)?)
 }
