@@ -5,6 +5,7 @@ mod same_verdicts;
 use crate::case::{Points, Solution};
 use crate::context::Context;
 use crate::lab_tools::{pack_submission, total_points, workspace_tool};
+use crate::output::Output;
 use anyhow::{Context as _, Result};
 use serde_json::Value;
 
@@ -32,7 +33,7 @@ pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
     if let Points::AsInCargoTest = expected {
         let output = context.run(command.args(["--time=simulated", "--seeds=1"]))?;
         same_verdicts::check(context, part, &output)?;
-        return solution.assert_texts(&output);
+        return solution.assert_texts(&join_wrapped_lines(output));
     }
     if let Some(time) = &context.settings.grading_time {
         command = command.args(["--time", time]);
@@ -50,9 +51,15 @@ pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
         is_expected_score(expected, &results),
         format!("got {points} points, which does not agree with the Points header"),
     )?;
-    solution.assert_texts(&output)?;
+    solution.assert_texts(&join_wrapped_lines(output))?;
     println!("  {points} points");
     Ok(())
+}
+
+/// Undoes the wrapping of quoted messages, so that a header can name any part of a sentence.
+fn join_wrapped_lines(mut output: Output) -> Output {
+    output.text += &output.text.replace("\n    |   ", " ");
+    output
 }
 
 /// Compares a `Points` header with the file that the grader's option `--gradescope` writes.
