@@ -78,9 +78,12 @@ impl Recording {
         let decoded = decode_rpcs(recorded, &servers, with_commands);
         let mut recording = Recording::new(servers, decoded.rpcs, decoded.has_all_rpcs);
         recording.coverage.omits_repeats = recorded.omitted_repeats() > 0;
+        let are_kinds_known = recording.covers(Source::RaftRpcs, TEST_START)
+            || (decoded.has_all_rpcs && decoded.are_kinds_named);
+        // Such a request comes from a second leader, or else its kind was inferred wrongly.
+        let has_two_readings = recording.rpcs.iter().any(|rpc| rpc.contradicts_kind);
         Recording {
-            can_prove_violations: recording.covers(Source::RaftRpcs, TEST_START)
-                || (decoded.has_all_rpcs && decoded.are_kinds_named),
+            can_prove_violations: are_kinds_known && !has_two_readings,
             gaps: decoded.gaps,
             assumptions: decoded.assumptions,
             vote_reader: decoded.vote_reader,

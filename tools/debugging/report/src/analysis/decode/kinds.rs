@@ -89,7 +89,8 @@ fn is_sent_in_other_roles(
         return true;
     }
     // A bug can make a second server act as the leader of a term. But if most followers that get
-    // such a request also send one back, those are responses.
+    // such a request also send one back, those are responses. This guess can only explain a
+    // failure, because a single request that contradicts its kind keeps the run from proving one.
     let mut followers = BTreeSet::new();
     let mut responders = BTreeSet::new();
     for call in &unnamed.calls {
