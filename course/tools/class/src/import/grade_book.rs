@@ -31,7 +31,7 @@ const NEEDS_GRADING_MARKS: [&str; 2] = ["needsgrading", "needsmarking"];
 
 /// Matches what Canvas, Blackboard or Brightspace puts after an assignment's title in a header.
 static TITLE_SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r"^( \(\d+\)| \[[^\]]*\] ?\|\d+| \[Total.*| Points Grade.*)?$";
+    let pattern = r"(?i)^( \(\d+\)| \[[^\]]*\] ?\|\d+| \[Total.*| Points Grade.*)?$";
     Regex::new(pattern).expect("the pattern is valid")
 });
 
@@ -87,7 +87,7 @@ impl<'a> GradeBook<'a> {
         let exact = matches.iter().find(|&&index| cell(header, index) == name);
         let column = match (exact, &matches[..]) {
             (Some(&index), _) | (None, &[index]) => Some(index),
-            (None, []) if name == title => None,
+            (None, []) if name.eq_ignore_ascii_case(title) => None,
             (None, []) => bail!("--column {name}: no column of the roster starts with this name"),
             _ => bail!("--column {name}: several columns of the roster start with this name"),
         };
@@ -101,7 +101,7 @@ impl<'a> GradeBook<'a> {
         let header = header(self.roster);
         if let Some(column) = self.column {
             ensure!(
-                !cell(header, column).contains(" Percentage]"),
+                !cell(header, column).to_lowercase().contains(" percentage]"),
                 "Blackboard's column shows percentages, but the grades are points. Change its \
                  display to Score, and download the roster again."
             );
@@ -125,10 +125,10 @@ impl<'a> GradeBook<'a> {
         let column = self.column?;
         let rows = &self.roster.table.rows;
         // Brightspace writes "<Numeric MaxPoints:60>", and Blackboard "[Total Pts: 60 Score]".
-        let pattern = Regex::new(r"(?:MaxPoints:|\[[^\]]*: )\D*(\d+(\.\d+)?)").ok()?;
-        let name = cell(header(self.roster), column);
-        let is_from_system = name.contains(['<', '|']) || name.contains("[Total");
-        if let Some(groups) = pattern.captures(name).filter(|_| is_from_system) {
+        let pattern = Regex::new(r"(?:maxpoints:|\[[^\]]*: )\D*(\d+(\.\d+)?)").ok()?;
+        let name = cell(header(self.roster), column).to_lowercase();
+        let is_from_system = name.contains(['<', '|']) || name.contains("[total");
+        if let Some(groups) = pattern.captures(&name).filter(|_| is_from_system) {
             return parse_number(&groups[1]);
         }
         if self.rejects_grades_above_maximum() {
@@ -344,9 +344,10 @@ impl<'a> GradeBook<'a> {
     }
 }
 
-/// Returns whether a column's `header` names the assignment called `title`.
+/// Returns whether a column's `header` names the assignment called `title`, in any letter case.
 fn has_title(header: &str, title: &str) -> bool {
-    let suffix = header.trim().strip_prefix(title);
+    let header = header.trim().to_lowercase();
+    let suffix = header.strip_prefix(&title.to_lowercase());
     suffix.is_some_and(|suffix| TITLE_SUFFIX.is_match(suffix))
 }
 

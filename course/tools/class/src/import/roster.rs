@@ -209,7 +209,7 @@ impl Roster {
 
 /// Returns whether this is the row in which Canvas lists each assignment's maximum.
 pub fn is_points_possible_row(row: &[String]) -> bool {
-    cell(row, 0) == "Points Possible"
+    normalize_name(cell(row, 0)) == "pointspossible"
 }
 
 fn normalize_group_name(name: &str) -> String {

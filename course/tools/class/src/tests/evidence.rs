@@ -104,6 +104,21 @@ fn the_grades_go_to_the_one_column_with_the_whole_title() {
 }
 
 #[test]
+fn a_grade_books_column_and_maximum_are_found_in_any_letter_case() {
+    for roster in [
+        "Name,Lab 2A [Total Pts: 100 Score] |42\nanna,\n",
+        "Name,Lab 2A Points Grade <Numeric MaxPoints:100>\nanna,\n",
+        "Name,Lab 2A (77)\nPoints Possible,100\nanna,\n",
+    ] {
+        for roster in [roster.to_lowercase(), roster.to_uppercase()] {
+            let class = TestClass::with_files(&roster, &["anna/raft.rs"]);
+            assert_contains(&class.run(&[]).unwrap_err(), "pass --full-marks 100");
+            class.run_expecting_points(&["--full-marks", "100"], &["0"]);
+        }
+    }
+}
+
+#[test]
 fn an_extension_that_the_new_deadline_has_passed_changes_nothing() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_to_blackboard("abell", "2026-12-05-10-00-00", 10);
