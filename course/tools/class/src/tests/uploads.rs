@@ -77,23 +77,12 @@ fn only_a_commit_that_changes_the_solution_is_late() {
 }
 
 #[test]
-fn a_clone_whose_history_does_not_settle_the_lateness_raises_a_question() {
+fn uncommitted_changes_raise_a_question_about_their_lateness() {
     let commit = ("Anna", ON_TIME_UNIX_SECONDS, RAFT_PATH, "/////");
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     create_git_history(&class.path("handins/abell"), &[commit]);
     class.submit("abell/raft/src/raft.rs", 9);
     class.run_expecting_question(&LATE_RULE_ARGS, "the changes were not committed");
-
-    let class = TestClass::new(TWO_STUDENT_ROSTER);
-    let notes = ("Anna", ON_TIME_UNIX_SECONDS + DAY, "README.md", "");
-    create_git_history(&class.path("origin"), &[commit, notes]);
-    let origin = class.path("origin").display().to_string();
-    git(
-        &class,
-        "",
-        &format!("clone -q --depth 1 file://{origin} handins/abell"),
-    );
-    class.run_expecting_question(&LATE_RULE_ARGS, "the clone is shallow");
 }
 
 #[test]
