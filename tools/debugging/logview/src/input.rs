@@ -32,9 +32,16 @@ impl InputLine {
     }
 }
 
-/// Returns an iterator over the parsed lines of `input`.
+/// Returns an iterator over the parsed lines of `input`, which may end in LF, CRLF or CR.
 pub fn read_lines(input: impl BufRead) -> impl Iterator<Item = io::Result<InputLine>> {
     // PowerShell's `>` operator writes UTF-16 with a byte order mark.
     let lines = BufReader::new(DecodeReaderBytes::new(input)).split(b'\n');
-    lines.map(|line| Ok(InputLine::parse(&String::from_utf8_lossy(&line?))))
+    lines.flat_map(|bytes| match bytes {
+        Ok(bytes) => {
+            let text = String::from_utf8_lossy(&bytes);
+            let lines = text.trim_end_matches('\r').split('\r');
+            lines.map(|line| Ok(InputLine::parse(line))).collect()
+        }
+        Err(error) => vec![Err(error)],
+    })
 }

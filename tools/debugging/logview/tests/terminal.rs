@@ -97,6 +97,14 @@ fn utf16_logs_are_decoded() {
 }
 
 #[test]
+fn a_carriage_return_ends_a_line() {
+    for newline in ["\r", "\r\n"] {
+        let log = SAMPLE_LOG.replace('\n', newline);
+        assert_eq!(view_log_file(log.as_bytes(), &[]), view_sample_log(&[]));
+    }
+}
+
+#[test]
 fn lines_can_be_filtered_by_time() {
     let text = view_sample_log(&["--from", "2", "--to", "2.5"]);
     assert!(text.contains("appends"), "{text}");
