@@ -8,11 +8,11 @@ mod part;
 mod quiet_cargo;
 mod rubric;
 mod rust_version;
+mod service_code;
 mod source_versions;
 mod student_files;
 mod thread_stats;
 mod workspace;
-mod written_parts;
 
 // These crates are dependencies only to select their features. See Cargo.toml.
 use {indexmap as _, memchr as _, serde_core as _};
@@ -25,12 +25,11 @@ pub use rubric::{
     DEFAULT_TIME_LIMIT, GradedTest, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, time_limit,
 };
 pub use rust_version::untested_rust_note;
+pub use service_code::has_service_code;
 pub use source_versions::SourceVersions;
 pub use student_files::{STUDENT_FILES, StudentFile};
 pub use thread_stats::ThreadStats;
 pub use workspace::{WorkspaceNotFound, build_dir, workspace_root};
-#[doc(hidden)]
-pub use written_parts::written_parts;
 
 /// The message for a user who asks for a simulated run on a system that the simulator does not
 /// support. It has several lines and no final newline.

@@ -7,7 +7,7 @@
 //! "true" or "false". On any error, the message goes to stderr and the exit code is 2.
 #![forbid(unsafe_code)]
 
-use lab::{CargoMessages, Lab, LabPart, SIMULATION_NEEDS_LINUX};
+use lab::{CargoMessages, LabPart, SIMULATION_NEEDS_LINUX};
 use std::error::Error;
 use std::process::ExitCode;
 
@@ -47,9 +47,7 @@ fn answer_query(query: &str, argument: &str) -> Result<String, Box<dyn Error>> {
         return Ok("yes".to_string());
     }
     if query == "has-service" {
-        let parts = lab::written_parts(&lab::workspace_root()?);
-        let has_service = parts.iter().any(|part| part.lab() == Lab::Three);
-        return Ok(has_service.to_string());
+        return Ok(lab::has_service_code(&lab::workspace_root()?).to_string());
     }
     if query == "executable" {
         let messages = CargoMessages::parse(&std::io::read_to_string(std::io::stdin())?);
