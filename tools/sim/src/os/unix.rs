@@ -1,6 +1,7 @@
 //! The platform layer for Linux and macOS.
 
 use super::types::{ExitCause, StdinEvent, TerminalSize};
+use libc::{SIGABRT, SIGKILL};
 use std::ffi::c_int;
 use std::fs::{DirBuilder, File};
 use std::io::{Error, Read, Result};
@@ -14,7 +15,6 @@ use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-pub use libc::{SIGABRT, SIGKILL};
 pub use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 /// A child process that leads its own process group.
@@ -162,7 +162,9 @@ impl NonblockingReader {
     /// # Errors
     /// Returns the system's error.
     pub fn new(source: OwnedFd) -> Result<NonblockingReader> {
-        set_nonblocking(source.as_fd())?;
+        let is_on: c_int = 1;
+        // SAFETY: this request reads one `int`.
+        check_status(unsafe { libc::ioctl(source.as_raw_fd(), libc::FIONBIO, &is_on) })?;
         Ok(NonblockingReader(source.into()))
     }
 }
@@ -208,16 +210,6 @@ fn poll_for_input(sources: &[BorrowedFd<'_>], timeout: Duration) -> bool {
     let millis = c_int::try_from(timeout.as_nanos().div_ceil(1_000_000)).unwrap_or(c_int::MAX);
     // SAFETY: the pointer and the length describe `entries`.
     unsafe { libc::poll(entries.as_mut_ptr(), entries.len() as libc::nfds_t, millis) > 0 }
-}
-
-/// Makes reads from `source` fail instead of blocking.
-///
-/// # Errors
-/// Returns the system's error.
-pub fn set_nonblocking(source: BorrowedFd<'_>) -> Result<()> {
-    let is_on: c_int = 1;
-    // SAFETY: this request reads one `int`.
-    check_status(unsafe { libc::ioctl(source.as_raw_fd(), libc::FIONBIO, &is_on) })
 }
 
 /// Returns the number of bytes that can be read from a pipe or a socket without blocking.
