@@ -8,9 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use tempfile::TempDir;
-
-/// How deep the copy follows folders. The limit ends a cycle of symbolic links.
-const MAX_FOLDER_DEPTH: usize = 8;
+use walkdir::{DirEntry, WalkDir};
 
 /// Returns the version of Go, such as "go1.19.8 linux/amd64".
 pub fn go_version() -> Result<String> {
@@ -104,12 +102,12 @@ impl GoLab {
             .filter(|parent| parent.join("go.mod").is_file())
             .unwrap_or(&self.sources);
         let copy = folder.path().join("lab");
-        copy_go_files(top, &copy, MAX_FOLDER_DEPTH)?;
+        copy_go_files(top, &copy)?;
         let copied_sources = copy.join(self.sources.strip_prefix(top)?);
         let package_dir = copied_sources.join(suite.package);
         // Imports such as "labrpc" need a GOPATH, but "../labrpc" works only outside of one.
         let gopath = folder.path().join("gopath");
-        copy_go_files(&copied_sources, &gopath.join("src"), MAX_FOLDER_DEPTH)?;
+        copy_go_files(&copied_sources, &gopath.join("src"))?;
         if let Some(workload) = &suite.workload {
             add_workload(workload, &package_dir)?;
         }
@@ -163,24 +161,23 @@ impl GoTests {
 }
 
 /// Copies the files that the `go` command needs. Like that command, it skips hidden names.
-fn copy_go_files(from: &Path, to: &Path, depth: usize) -> Result<()> {
-    let entries = fs::read_dir(from).with_context(|| format!("cannot read {}", from.display()))?;
-    for entry in entries {
-        let path = entry?.path();
-        let name = path.file_name().unwrap_or_default();
-        let text = name.to_string_lossy();
-        if text.starts_with('.') {
-            continue;
-        }
-        // Cargo marks its `target` folder with this file.
-        if path.is_dir() && depth > 0 && !path.join("CACHEDIR.TAG").exists() {
-            copy_go_files(&path, &to.join(name), depth - 1)?;
-        } else if path.is_file() && (text.ends_with(".go") || text == "go.mod" || text == "go.sum")
-        {
+fn copy_go_files(from: &Path, to: &Path) -> Result<()> {
+    // Cargo marks its `target` folder with CACHEDIR.TAG.
+    let is_wanted = |entry: &DirEntry| {
+        !entry.file_name().to_string_lossy().starts_with('.')
+            && !entry.path().join("CACHEDIR.TAG").exists()
+    };
+    let walk = WalkDir::new(from).min_depth(1).follow_links(true);
+    // A link may be broken or form a cycle. If that hides a package, the `go` command says so.
+    for entry in walk.into_iter().filter_entry(is_wanted).flatten() {
+        let name = entry.file_name().to_string_lossy();
+        let is_for_go = name.ends_with(".go") || name == "go.mod" || name == "go.sum";
+        if is_for_go && entry.file_type().is_file() {
+            let copy = to.join(entry.path().strip_prefix(from)?);
             // Unlike `fs::copy`, this does not keep a read-only file read-only.
-            fs::create_dir_all(to)
-                .and_then(|()| fs::write(to.join(name), fs::read(&path)?))
-                .with_context(|| format!("cannot copy {}", path.display()))?;
+            fs::create_dir_all(copy.parent().unwrap_or(to))
+                .and_then(|()| fs::write(&copy, fs::read(entry.path())?))
+                .with_context(|| format!("cannot copy {}", entry.path().display()))?;
         }
     }
     Ok(())

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use walkdir::WalkDir;
 
 struct Run {
     exit_code: Option<i32>,
@@ -64,11 +65,8 @@ fn copy_fixture(to: &Path, import: &str) {
 
 fn read_tree(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
-    for entry in fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            files.extend(read_tree(&path));
-        }
+    for entry in WalkDir::new(folder) {
+        let path = entry.unwrap().into_path();
         files.insert(path.clone(), fs::read(path).unwrap_or_default());
     }
     files
