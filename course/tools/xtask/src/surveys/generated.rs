@@ -34,7 +34,6 @@ const MUTATED_PATHS: [&str; 3] = [
 const MAX_FUNCTIONS_READ: usize = 5;
 
 const PACKAGES: [&str; 2] = ["raft", "kvraft"];
-const TEST_BINARIES: [&str; 4] = ["--test", "test_test", "--test", "extra"];
 
 /// The hunt's binary for each package.
 type Hunts = HashMap<&'static str, PathBuf>;
@@ -131,7 +130,7 @@ fn find_failure(
 /// Simulates each of the lab's tests once.
 fn simulate_tests(context: &Context<'_>) -> Result<Fate> {
     for package in PACKAGES {
-        let options = [&["-p", package][..], &TEST_BINARIES].concat();
+        let options = ["-p", package, "--test", "test_test"];
         compile_tests(context, &options)?;
         let command = cmd!(context.shell, "cargo test -q {options...} -- --format json");
         let command = with_simulation(command, context.settings.first_seed, 1);
