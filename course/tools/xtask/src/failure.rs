@@ -11,7 +11,7 @@ use xshell::cmd;
 
 pub const STRATEGIES: [&str; 3] = ["uniform", "priorities", "pauses"];
 const DEFAULT_SEED_COUNT: u64 = 10;
-const TEST_FAILURE_PREFIX: &str = "  ... FAILED after";
+pub const TEST_FAILURE_PREFIX: &str = "  ... FAILED after";
 /// How many lines of a failure message a student is expected to read.
 const LINES_READ: usize = 15;
 /// Ends the `Why` header of a mutant for which only some runs get a diagnosis.

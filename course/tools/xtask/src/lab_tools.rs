@@ -47,6 +47,15 @@ pub fn failed_tests(output: &Output) -> Vec<FailedTest> {
     tests
 }
 
+/// Runs `cargo test -- --format json`, and returns whether a test failed. Any other failure, such
+/// as that of the build, is an error.
+pub fn has_failing_test(context: &Context<'_>, command: Cmd<'_>) -> Result<bool> {
+    let output = context.capture(command)?;
+    let has_failed = !failed_tests(&output).is_empty();
+    output.ensure(has_failed || output.is_success(), "the tests could not run")?;
+    Ok(has_failed)
+}
+
 pub fn compile_tests(context: &Context<'_>, options: &[&str]) -> Result<()> {
     context.run(cmd!(context.shell, "cargo test -q {options...} --no-run"))?;
     Ok(())

@@ -16,7 +16,6 @@ pub fn parse_directives<'a>(
     let mut directives = Vec::new();
     for (index, line) in lines.enumerate() {
         let line_number = index + 1;
-        let line = line.trim_start_matches('\u{feff}');
         if line.trim().is_empty() || line.starts_with('#') {
             continue;
         }

@@ -3,7 +3,9 @@
 use crate::case::{ListedTest, Solution};
 use crate::context::Context;
 use crate::failure::{Failure, STRATEGIES, find_failure, run_replay_command};
-use crate::lab_tools::{QUICK_BUILD, compile_tests, failed_tests, with_simulation};
+use crate::lab_tools::{
+    QUICK_BUILD, compile_tests, failed_tests, has_failing_test, with_simulation,
+};
 use anyhow::{Context as _, Result, bail};
 use std::time::Duration;
 use xshell::{Cmd, cmd};
@@ -51,12 +53,11 @@ fn find_simplest_catcher(
             "cargo test -q {options...} -- --format json {filter...}"
         );
         // A leaked thread costs no points.
-        let command =
-            with_simulation(command, context.settings.first_seed, 1).env("LAB_STRICT", "");
-        let output = context.capture(command)?;
-        let has_failed = !failed_tests(&output).is_empty();
-        output.ensure(has_failed || output.is_success(), "the tests could not run")?;
-        Ok(has_failed)
+        let command = command.env("LAB_STRICT", "");
+        has_failing_test(
+            context,
+            with_simulation(command, context.settings.first_seed, 1),
+        )
     };
     let graded_test = failure
         .test

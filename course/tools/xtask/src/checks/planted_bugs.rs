@@ -4,6 +4,7 @@
 mod bugs;
 
 use crate::context::Context;
+use crate::failure::TEST_FAILURE_PREFIX;
 use crate::lab_tools::compile_tests;
 use crate::output::{Output, compile_regex};
 use crate::workspace::enter_copy_of;
@@ -21,7 +22,6 @@ const PLAIN_SEEDS: [u64; 3] = [7, 8, 9];
 const BUFFERS: [&str; 3] = ["rpcs", "payloads", "events"];
 const DROPPED_PERCENTAGES: [u64; 5] = [10, 30, 50, 70, 90];
 
-const FAILURE_PREFIX: &str = "  ... FAILED after";
 const DIAGNOSIS_PREFIX: &str = "Why: ";
 /// The lines with which `report` answers `REPORT_VERIFY_EVENTS`.
 const VERIFIED_PREFIX: &str = "verified events: ";
@@ -134,7 +134,7 @@ impl Tally {
             output.assert_contains(" 1 passed")?;
             return Ok(None);
         }
-        let Some(start) = output.text.find(FAILURE_PREFIX) else {
+        let Some(start) = output.text.find(TEST_FAILURE_PREFIX) else {
             return Err(output.error(format!("this command explained no failure: {command}")));
         };
         // The summary at the end repeats the diagnosis.

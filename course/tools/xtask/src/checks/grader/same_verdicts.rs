@@ -1,7 +1,7 @@
 //! The grader must give each test the verdict that it gets in the student's own `cargo test`.
 
 use crate::context::Context;
-use crate::lab_tools::{failed_tests, with_simulation};
+use crate::lab_tools::{has_failing_test, with_simulation};
 use crate::output::Output;
 use anyhow::{Context as _, Result};
 use lab::LabPart;
@@ -44,8 +44,6 @@ fn passes_for_student(context: &Context<'_>, package: &str, test: &str) -> Resul
         context.shell,
         "cargo test -q -p {package} --test test_test -- --format json --exact {test}"
     );
-    let output = context.capture(with_simulation(command, context.settings.first_seed, 1))?;
-    let has_failed = !failed_tests(&output).is_empty();
-    output.ensure(has_failed || output.is_success(), "the test could not run")?;
-    Ok(!has_failed)
+    let command = with_simulation(command, context.settings.first_seed, 1);
+    Ok(!has_failing_test(context, command)?)
 }
