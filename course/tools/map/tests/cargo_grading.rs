@@ -18,6 +18,13 @@ fn the_script_takes_the_submitted_files() {
 }
 
 #[test]
+fn both_graders_blame_a_submission_at_the_same_number_of_threads() {
+    let options = read_file("tools/grading/grade/src/options.rs");
+    let share = read_setting("THREAD_SHARE");
+    assert!(options.contains(&format!("AMPLE_THREAD_LIMIT: u64 = {share};")));
+}
+
+#[test]
 fn the_manual_prescribes_enough_processes_for_two_jobs() {
     let share: usize = read_setting("THREAD_SHARE").parse().unwrap();
     let manual = read_file("course/docs/autograders.md");

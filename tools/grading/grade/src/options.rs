@@ -23,6 +23,10 @@ const DEFAULT_SEEDS_PER_TEST: u32 = 10;
 /// The default number of seeds for a test that is slow to simulate ([`GradedTest::is_long`]).
 const DEFAULT_SEEDS_PER_LONG_TEST: u32 = 1;
 
+/// The default limit on a test's threads, which is enough for a correct solution that starts a
+/// thread for each RPC even on a fast machine. `THREAD_SHARE` in `grade-with-cargo` is the same.
+pub const AMPLE_THREAD_LIMIT: u64 = 5000;
+
 /// The names of the options that depend on the grading machine. They are not forwarded to a grader
 /// on another machine.
 const MACHINE_SPECIFIC_OPTIONS: [&str; 6] = [
@@ -110,7 +114,7 @@ pub struct Options {
     pub memory: u64,
     /// The number of processes and threads that a test may use, in addition to those that the user
     /// already has. A lower system limit (ulimit -u) still applies.
-    #[arg(long, value_name = "N", default_value_t = 2000)]
+    #[arg(long, value_name = "N", default_value_t = AMPLE_THREAD_LIMIT)]
     pub processes: u64,
     /// Grade even if this machine has no sandbox. A submission can then change your files.
     #[arg(long)]

@@ -113,7 +113,7 @@ pub enum Inconclusive {
 /// The kind of cause of an [`Inconclusive::PossibleMachineFailure`].
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Obstacle {
-    /// The only cause is the instructor's limit on memory, threads or cores.
+    /// The only cause is the instructor's limit on memory or cores, or an ample one on threads.
     PolicyLimit,
     /// The only cause is a limit on threads that is too low for some correct solutions.
     LowThreadLimit,

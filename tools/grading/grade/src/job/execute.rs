@@ -4,7 +4,7 @@ use super::{GradingJob, MIN_TIME_TO_START_SIMULATION};
 use crate::console::{ensure_output_was_written, print_line, print_text, wrap};
 use crate::cpu_contention::{ContentionMonitor, describe_current_contention};
 use crate::hidden_tests::{HiddenFeedback, is_hidden_test};
-use crate::options::{Clock, Options};
+use crate::options::{AMPLE_THREAD_LIMIT, Clock, Options};
 use crate::pause_monitor::PauseMonitor;
 use crate::plan::{
     Inconclusive, NextAction, Obstacle, PlannedRun, RunPurpose, RunResult, next_action,
@@ -382,16 +382,15 @@ fn describe_low_thread_limit(options: &Options) -> Option<String> {
         .then(|| format!("a test may use only {limit} processes and threads here"))
 }
 
-/// Returns whether a `limit` that a test reached is the one that the instructor chose, and a phrase
-/// that completes "it failed while ...".
-fn describe_limit(limit: ReachedLimit, options: &Options) -> (Obstacle, String) {
-    let system_limit = procfs::process_limit().filter(|&count| count < options.processes);
+/// Returns whether a `limit` that a test reached is high enough to count against it, and a phrase
+/// that completes "it failed while ...". `system_limit` is the system's limit on threads.
+fn describe_limit(limit: ReachedLimit, system_limit: Option<u64>) -> (Obstacle, String) {
     match (limit, system_limit) {
-        (ReachedLimit::Threads { .. }, Some(count)) => {
-            let cause = format!("it was at the system's limit of {count} threads");
+        (ReachedLimit::Threads { count }, Some(lower)) if lower < count => {
+            let cause = format!("it was at the system's limit of {lower} threads");
             (Obstacle::LowThreadLimit, cause)
         }
-        (ReachedLimit::Threads { count }, None) if count < MIN_REAL_TIME_THREAD_LIMIT => {
+        (ReachedLimit::Threads { count }, _) if count < AMPLE_THREAD_LIMIT => {
             (Obstacle::LowThreadLimit, format!("it was at {limit}"))
         }
         _ => (Obstacle::PolicyLimit, format!("it was at {limit}")),
@@ -464,7 +463,7 @@ fn run_in_real_time(
     print_line("FAILED");
     print_text(&quote_failure(&reason.output));
 
-    let limit = reached.map(|limit| describe_limit(limit, runner.options));
+    let limit = reached.map(|limit| describe_limit(limit, procfs::process_limit()));
     let quota = monitor.has_used_up_quota().then(|| {
         let cause = "it was using up its CPU quota".to_string();
         (Obstacle::PolicyLimit, cause)
@@ -570,6 +569,22 @@ Why: double vote. Server 1 voted for two candidates in term 4.
         // 300 are enough, unless this machine has a low limit of its own.
         let is_machine_limited = procfs::process_limit().is_some_and(|limit| limit <= 300);
         assert_eq!(describe("--processes 300").is_some(), is_machine_limited);
+    }
+
+    #[test]
+    fn only_an_ample_limit_on_threads_counts_against_a_submission() {
+        use Obstacle::{LowThreadLimit, PolicyLimit};
+        let default = parse_test_command_line("").processes;
+        for (count, system_limit, expected) in [
+            (default, None, PolicyLimit),
+            (default, Some(10_000), PolicyLimit),
+            (default, Some(500), LowThreadLimit),
+            (2000, None, LowThreadLimit),
+            (100, None, LowThreadLimit),
+        ] {
+            let (obstacle, _) = describe_limit(ReachedLimit::Threads { count }, system_limit);
+            assert_eq!(obstacle, expected, "{count} of {system_limit:?}");
+        }
     }
 
     #[test]
