@@ -57,12 +57,6 @@ enum GradeCommand {
     /// Runs a program in the sandbox. The grader uses this internally.
     #[command(hide = true)]
     Confine(SandboxPolicy),
-    /// Writes the file that Autolab imports. This forwards to the `assessment` binary.
-    #[command(hide = true, disable_help_flag = true)]
-    Assessment {
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-        arguments: Vec<OsString>,
-    },
 }
 
 /// Runs the grader with this process's command-line arguments.
@@ -77,15 +71,9 @@ pub fn main() -> ExitCode {
             gradescope,
             options,
         } => grade_submission(&archive, gradescope, options, started),
-        GradeCommand::Folder { mut arguments } => {
-            arguments.insert(0, "folder".into());
-            exec_instructor_tool("class", "class", &arguments)
-        }
+        GradeCommand::Folder { arguments } => exec_class_grader(&arguments),
         GradeCommand::Prepare { options } => prepare_cache(options, started),
         GradeCommand::Confine(policy) => return sandbox::enter_and_exec(&policy),
-        GradeCommand::Assessment { arguments } => {
-            exec_instructor_tool("autolab", "assessment", &arguments)
-        }
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,
@@ -128,13 +116,10 @@ fn exit_if_options_invalid(options: &Options) {
     }
 }
 
-/// Replaces this process with a `cargo run` of one of the tools in `course/tools`. Only instructors
-/// have that directory. This function returns only if the tool cannot be started.
-fn exec_instructor_tool(package: &str, binary: &str, arguments: &[OsString]) -> Result<()> {
-    let manifest = lab::workspace_root()?
-        .join("course/tools")
-        .join(package)
-        .join("Cargo.toml");
+/// Replaces this process with a `cargo run` of the tool that grades a class, which only instructors
+/// have. This function returns only if the tool cannot be started.
+fn exec_class_grader(arguments: &[OsString]) -> Result<()> {
+    let manifest = lab::workspace_root()?.join("course/tools/class/Cargo.toml");
     ensure!(
         manifest.exists(),
         "this command needs the instructors' copy of the lab: {} is missing",
@@ -142,9 +127,9 @@ fn exec_instructor_tool(package: &str, binary: &str, arguments: &[OsString]) -> 
     );
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let error = Command::new(cargo)
-        .args(["run", "--bin", binary, "--manifest-path"])
+        .args(["run", "--bin", "class", "--manifest-path"])
         .arg(manifest)
-        .arg("--")
+        .args(["--", "folder"])
         .args(arguments)
         .exec();
     Err(error).context("cannot start cargo")

@@ -50,9 +50,7 @@ pub use hidden_tests::{HiddenFeedback, HiddenTests, is_hidden_test};
 pub use job::HANDOUT_QUESTION;
 pub use lab;
 pub use late_policy::parse_percentage;
-pub use options::{
-    Clock, ExtraTestPolicy, HUNT_STAGE, Options, forwarded_args, parse_positive_number,
-};
+pub use options::{Clock, HUNT_STAGE, Options, forwarded_args, parse_positive_number};
 pub use report::reproduce::list_repeat_commands;
 pub use report::table::{describe_extra_credit, remove_score_table, remove_total};
 pub use results::{GradingResult, REVIEW_MARKER, Reason, TestScore};
@@ -62,7 +60,6 @@ pub use scoring_policy::ScoringPolicy;
 pub use signals::termination_signals;
 pub use starter::is_handed_out_code;
 pub use submission::{
-    FoundSolution, Rejection, RejectionKind, SolutionCopy, Submission, WorkspaceRule,
-    find_unused_code, is_archive, read_submission,
+    FoundSolution, Rejection, RejectionKind, SolutionCopy, Submission, WorkspaceRule, is_archive,
 };
 pub use work_dir::force_remove_dir;

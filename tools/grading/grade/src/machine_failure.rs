@@ -107,6 +107,7 @@ pub fn contains_any(text: &str, messages: &[&str]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use harness::Failure;
 
     fn ended_with_wait_status(status: i32) -> TestFailure {
         TestFailure::Ended {
@@ -116,10 +117,9 @@ mod tests {
 
     fn reported_failure(message: &str, lacks_threads: bool) -> TestFailure {
         TestFailure::Failed {
-            message: message.to_string(),
-            mistake: None,
-            drawing: None,
-            acts: Default::default(),
+            failure: Box::new(Failure::from_message(message)),
+            offset: 0,
+            actions: Default::default(),
             lacks_threads,
         }
     }

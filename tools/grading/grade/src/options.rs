@@ -55,7 +55,7 @@ pub enum Clock {
 
 /// How the extra tests, which the Go lab does not have, affect the score.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub enum ExtraTestPolicy {
+enum ExtraTestPolicy {
     /// The extra tests earn no points, and the total score is zero if any of them fails.
     Gate,
     /// Each extra test is worth this many points.
@@ -149,7 +149,7 @@ pub struct Options {
     /// Also run the extra tests, which the Go lab does not have. With a number, each is worth that
     /// many points. With `gate`, the total score is zero if any of them fails.
     #[arg(long, value_name = "N|gate")]
-    pub extra: Option<ExtraTestPolicy>,
+    extra: Option<ExtraTestPolicy>,
     /// With --extra, include the extra tests that docs/tests.md marks with a dagger.
     #[arg(long, requires = "extra")]
     all_extra: bool,
@@ -308,7 +308,7 @@ impl Options {
     }
 
     /// Returns the value of `--deadline`, or `None` if the option was not given.
-    pub fn explicit_deadline(&self) -> Option<Duration> {
+    pub(crate) fn explicit_deadline(&self) -> Option<Duration> {
         self.deadline.map(Duration::from_secs)
     }
 
@@ -319,7 +319,7 @@ impl Options {
     }
 
     /// Returns how many of its runs a test must pass.
-    pub fn required_passes(&self) -> usize {
+    pub(crate) fn required_passes(&self) -> usize {
         self.required_passes.unwrap_or(self.runs).into()
     }
 
@@ -333,7 +333,7 @@ impl Options {
 
     /// Returns the number of seeds for each test that is slow to simulate
     /// ([`GradedTest::is_long`]).
-    pub fn long_seeds(&self) -> u32 {
+    pub(crate) fn long_seeds(&self) -> u32 {
         self.long_seeds.unwrap_or(match self.time {
             Clock::Simulated => self.seeds().min(DEFAULT_SEEDS_PER_LONG_TEST),
             Clock::Real => self.seeds(),
@@ -624,7 +624,7 @@ impl Options {
     }
 
     /// Fails if a submission could change the user's files, unless the user accepts that.
-    pub fn validate_sandbox(&self) -> Result<()> {
+    pub(crate) fn validate_sandbox(&self) -> Result<()> {
         ensure!(
             self.no_sandbox || crate::sandbox::can_protect_files(),
             "this machine has no sandbox, so a submission could change your files. Nothing was \

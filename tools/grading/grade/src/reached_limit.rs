@@ -29,7 +29,7 @@ impl ReachedLimit {
     /// Returns the limit at which a test failed, if any. `output` is what its process printed.
     pub fn find(failure: &TestFailure, output: &str, options: &Options) -> Option<ReachedLimit> {
         let text = match failure {
-            TestFailure::Failed { message, .. } => message,
+            TestFailure::Failed { failure, .. } => &failure.to_string(),
             // A process that cannot report its failure prints the cause as it ends.
             TestFailure::Ended { .. } => output,
             TestFailure::OutOfMemory { limit_mib } => {
@@ -83,10 +83,9 @@ mod tests {
     /// Returns a failure as a test would report it, without a diagnosis or a failure report.
     fn failure_with_message(message: &str) -> TestFailure {
         TestFailure::Failed {
-            message: message.to_string(),
-            mistake: None,
-            drawing: None,
-            acts: Steps::NONE,
+            failure: Box::new(Failure::from_message(message)),
+            offset: 0,
+            actions: Steps::NONE,
             lacks_threads: false,
         }
     }

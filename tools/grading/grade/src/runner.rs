@@ -223,19 +223,18 @@ impl TestRunner<'_> {
             workspace: Some(self.workspace),
             simulation,
             left_threads: leak_policy,
+            grading: Some(GradingOptions {
+                requires_failover: self.options.requires_failover(),
+                is_minimal: self.options.is_minimal(),
+                memory_limit_mib: self.options.memory,
+            }),
         };
         let mut buffer = OutputBuffer::default();
-        let on_output = &mut |bytes: &[u8]| buffer.push(bytes);
-        let grading = GradingOptions {
-            requires_failover: self.options.requires_failover(),
-            is_minimal: self.options.is_minimal(),
-            memory_limit_mib: self.options.memory,
-        };
-        let test = harness::run_graded_test(run, grading, on_output);
+        let test = harness::run_test(run, &mut |bytes| buffer.push(bytes));
         let output = buffer.text();
-        let earlier_output = match test.failure {
-            Some(_) => buffer.text_before(test.failure_offset),
-            None => output.clone(),
+        let earlier_output = match test.result {
+            Err(TestFailure::Failed { offset, .. }) => buffer.text_before(offset),
+            _ => output.clone(),
         };
         match test.result {
             Err(failure @ TestFailure::NotStarted(_)) => match output.lines().next() {

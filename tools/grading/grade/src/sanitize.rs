@@ -3,7 +3,7 @@
 //! The text is truncated, its control characters are replaced, and each line is quoted with a `|`.
 //! It therefore cannot imitate the grader's own output.
 
-use harness::{DIAGNOSIS_PREFIX, Failure};
+use harness::{DIAGNOSIS_PREFIX, Failure, floor_char_boundary};
 
 /// The size to which a failed test's output is truncated.
 const MAX_OUTPUT_BYTES: usize = 4000;
@@ -124,15 +124,6 @@ fn is_unsafe_to_display(c: char) -> bool {
 fn mask_control_chars(text: &str) -> String {
     let must_mask = |c| is_unsafe_to_display(c) && c != '\n' && c != '\t';
     text.replace(must_mask, "\u{fffd}")
-}
-
-/// Returns the last character boundary at or before `index`. The method of the same name on `str`
-/// needs Rust 1.91.
-fn floor_char_boundary(text: &str, index: usize) -> usize {
-    (0..=index)
-        .rev()
-        .find(|i| text.is_char_boundary(*i))
-        .unwrap_or(0)
 }
 
 /// The output of a process. If it grows too large, only its start and its end are kept.

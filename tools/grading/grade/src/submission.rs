@@ -21,7 +21,6 @@ pub use copies::SolutionCopy;
 pub(crate) use copies::describe_other_copies;
 pub use file_names::is_archive;
 pub use rejection::{Rejection, RejectionKind};
-pub use unused_code::find_unused_code;
 pub use workspaces::WorkspaceRule;
 
 use anyhow::{Context, Result, anyhow, ensure};
@@ -74,22 +73,15 @@ struct MatchedLabFile<'a> {
     entry: &'a Entry,
 }
 
-/// Reads one student's submission for `lab`. The `paths` are archives, folders or loose files, in
-/// the order in which they were uploaded.
-///
-/// The inner error is a message for the student that explains why the submission was rejected.
-///
-/// # Errors
-/// The outer error means that a file cannot be read from disk, which is not the student's fault.
-pub fn read_submission(paths: &[PathBuf], lab: Lab) -> Result<Result<Submission, String>> {
-    let result = WorkspaceRule::default().read_submission(paths, lab)?;
-    Ok(result
-        .map(|found| found.submission)
-        .map_err(|rejection| rejection.advise(lab)))
-}
-
 impl WorkspaceRule {
-    /// Like [`read_submission`], but follows this rule, and says more about the result.
+    /// Reads one student's submission for `lab`. The `paths` are archives, folders or loose files,
+    /// in the order in which they were uploaded.
+    ///
+    /// The inner error explains why the submission was rejected.
+    ///
+    /// # Errors
+    /// The outer error means that a file cannot be read from disk, which is not the student's
+    /// fault.
     pub fn read_submission(
         &self,
         paths: &[PathBuf],

@@ -39,11 +39,11 @@ pub use launcher::{Launcher, TrustLevel};
 pub use ordered_runner::{OrderedResults, OrderedRunner};
 pub use outcome::{FailureSummary, PrintedFailure, TestOutcome, TestWarning};
 pub use run_options::RunOptions;
-pub use runner::{GradingOptions, TestRun, run_graded_test, run_test, run_test_with_details};
+pub use runner::{GradingOptions, TestRun, run_test};
 pub use seed_runner::random_seed;
-pub use seed_search::{SeedResult, SeedSearch};
+pub use seed_search::SeedResult;
 pub use skipped::skip_tests;
-pub use test_binary::{SeededResults, SimulationResults, TestBinary};
+pub use test_binary::TestBinary;
 pub use test_result::{FinishedTest, TestFailure, TestPass};
 
 use crate::environment::read_settings;

@@ -245,8 +245,11 @@ fn report_and_grader_get_the_rule_that_the_terminal_leaves_out() {
             ..SimulatedRun::default()
         }),
         left_threads: LeakPolicy::Ignore,
+        grading: None,
     };
-    let failure = harness::run_test(graded_run, &mut |_| {}).unwrap_err();
+    let failure = harness::run_test(graded_run, &mut |_| {})
+        .result
+        .unwrap_err();
     // A graded run is not replayed, so it cannot list the code that ran.
     let (summary, list) = in_full.split_once("  code that ran").unwrap();
     let (_, events) = list.split_once(")\n").unwrap();

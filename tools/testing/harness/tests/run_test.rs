@@ -37,6 +37,7 @@ fn graded_run_of_command(command: Command, test: &str) -> TestRun<'_> {
         workspace: None,
         simulation: None,
         left_threads: LeakPolicy::for_test(test, false),
+        grading: None,
     }
 }
 
@@ -50,7 +51,7 @@ fn simulation_with_seed(seed: u64) -> SimulatedRun {
 /// Runs a test, and returns its result and its output.
 fn run_and_capture(run: TestRun<'_>) -> (Result<TestPass, TestFailure>, String) {
     let mut output = Vec::new();
-    let result = run_test(run, &mut |bytes| output.extend_from_slice(bytes));
+    let result = run_test(run, &mut |bytes| output.extend_from_slice(bytes)).result;
     (result, String::from_utf8(output).unwrap())
 }
 
@@ -111,7 +112,7 @@ fn fake_test_binary(script: &str) -> Command {
         IFS= read -r request
         token=${request#*\"token\":\"}
         token=${token%%\"*}
-        pass() { echo "{\"Passed\":{\"token\":\"$token\",\"line\":null,\"is_last\":true}}" >&0; }
+        pass() { echo "{\"Passed\":{\"token\":\"$token\",\"line\":null,\"is_final\":true}}" >&0; }
     "#;
     let mut command = Command::new("sh");
     command.arg("-c").arg(format!("{prelude}\n{script}"));
@@ -220,7 +221,7 @@ fn child_that_prints_forever_is_killed_at_the_limit() {
         limit: Duration::from_secs(1),
         ..graded_run_of_sample("prints_without_end")
     };
-    let failure = run_test(run, &mut |_| {}).unwrap_err().to_string();
+    let failure = run_test(run, &mut |_| {}).result.unwrap_err().to_string();
     assert_eq!(
         failure,
         "the test hung: it was killed after 1 s without a result"
@@ -232,16 +233,21 @@ fn child_that_prints_forever_is_killed_at_the_limit() {
 fn failure_arrives_as_data_with_its_place_in_the_output() {
     let mut output = Vec::new();
     let run = graded_run_of_sample("warns_and_fails");
-    let test = harness::run_test_with_details(run, &mut |bytes| output.extend_from_slice(bytes));
+    let test = run_test(run, &mut |bytes| output.extend_from_slice(bytes));
     let output = String::from_utf8(output).unwrap();
-    let (printed, result) = output.split_at(test.failure_offset);
+    let Err(TestFailure::Failed {
+        failure, offset, ..
+    }) = test.result
+    else {
+        panic!("{test:?}");
+    };
+    let (printed, result) = output.split_at(offset);
     assert_eq!(
         printed,
         "Test: sample ...\n  ... FAILED to send\nwarning: term changed\n"
     );
     assert!(result.starts_with("  ... FAILED after"), "{result:?}");
 
-    let failure = test.failure.unwrap();
     assert_eq!(failure.label, "Order");
     assert_eq!(failure.diagnosis.unwrap().summary, "a lost entry");
     assert_eq!(failure.warnings, ["term changed"]);
@@ -250,9 +256,7 @@ fn failure_arrives_as_data_with_its_place_in_the_output() {
 #[test]
 fn oversized_failure_message_is_truncated_instead_of_lost() {
     let (result, _) = run_and_capture(graded_run_of_sample("panics_at_length"));
-    let Err(TestFailure::Failed { message, .. }) = result else {
-        panic!("{result:?}");
-    };
+    let message = result.unwrap_err().to_string();
     assert!(message.starts_with("thread \"panics_at_length\": \u{1f}\u{1f}"));
     assert!(message.ends_with("..."));
     assert!(message.len() > 1000, "{}", message.len());
@@ -363,7 +367,8 @@ fn result_counts_even_if_the_parent_reads_it_after_the_limit() {
         while !done_file.exists() || started.elapsed() < limit {
             std::thread::sleep(Duration::from_millis(1));
         }
-    });
+    })
+    .result;
     assert!(
         matches!(result, Ok(TestPass { line: None, .. })),
         "{result:?}"
@@ -383,7 +388,8 @@ fn buffered_output_and_result_are_read_after_the_child_has_exited() {
             while !is_dead_or_zombie(pid) {}
         }
         output.extend_from_slice(bytes);
-    });
+    })
+    .result;
     assert!(
         matches!(result, Ok(TestPass { line: None, .. })),
         "{result:?}"
@@ -455,7 +461,7 @@ fn a_busy_loop_is_a_limit_of_the_simulator_but_a_deadlock_is_not() {
             simulation: Some(simulation_with_seed(1)),
             ..graded_run_of_sample(test)
         };
-        let finished = harness::run_test_with_details(run, &mut |_| ());
+        let finished = run_test(run, &mut |_| ());
         let failure = finished.result.expect_err(test);
         assert_eq!(finished.is_simulator_limit, is_limit, "{test}: {failure}");
     }
@@ -466,16 +472,17 @@ fn a_busy_loop_is_a_limit_of_the_simulator_but_a_deadlock_is_not() {
 fn the_limit_on_memory_counts_only_what_a_test_uses() {
     for simulation in [None, harness::CAN_SIMULATE.then(|| simulation_with_seed(1))] {
         let run = |test| {
-            let run = TestRun {
-                simulation: simulation.clone(),
-                ..graded_run_of_sample(test)
-            };
             let grading = GradingOptions {
                 requires_failover: false,
                 is_minimal: false,
                 memory_limit_mib: 100,
             };
-            harness::run_graded_test(run, grading, &mut |_| ())
+            let run = TestRun {
+                simulation: simulation.clone(),
+                grading: Some(grading),
+                ..graded_run_of_sample(test)
+            };
+            run_test(run, &mut |_| ())
         };
         run("reserves_much_memory").result.unwrap();
         let failure = run("uses_much_memory").result.unwrap_err().to_string();

@@ -511,7 +511,7 @@ fn explain_failure(
     if !may_show_messages(options, test) {
         return Reason::from(WITHHELD_DETAILS_MESSAGE);
     }
-    let failure = match (limit, finished.test.failure.as_deref()) {
+    let failure = match (limit, finished.test.failure()) {
         (Some(limit), reported) => limit.explain(reported),
         (None, Some(reported)) => reported.clone(),
         (None, None) => Failure::new(FailureKind::Unreported, &error.to_string()),

@@ -1,11 +1,11 @@
 //! Tests for reading submissions in all the forms that students upload.
 
-use super::{RejectionKind, Submission, WorkspaceRule, find_unused_code, read_submission};
+use super::{RejectionKind, Submission, WorkspaceRule};
 use handin::{MAX_FILE_BYTES, inline_modules};
 use lab::{Lab, LabPart, STUDENT_FILES, StudentFile};
 use std::fs;
 use std::io::{Cursor, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use tar::{Builder, EntryType, Header};
 use tempfile::TempDir;
 
@@ -105,8 +105,19 @@ fn temp_dir_with_files(files: &[(impl AsRef<Path>, impl AsRef<[u8]>)]) -> TempDi
     dir
 }
 
+/// Returns the submission, or the message with which it was rejected.
+fn read_submission(paths: &[PathBuf], lab: Lab) -> Result<Submission, String> {
+    match WorkspaceRule::default()
+        .read_submission(paths, lab)
+        .unwrap()
+    {
+        Ok(found) => Ok(found.submission),
+        Err(rejection) => Err(rejection.advise(lab)),
+    }
+}
+
 fn read_submission_from_path(path: &Path, lab: Lab) -> Result<Submission, String> {
-    read_submission(&[path.to_path_buf()], lab).unwrap()
+    read_submission(&[path.to_path_buf()], lab)
 }
 
 /// Reads `bytes` as a submission, from a file that has no extension.
@@ -248,8 +259,13 @@ fn a_submission_for_lab_3_serves_for_lab_2_but_not_the_reverse() {
     ] {
         let dir = temp_dir_with_files(&[("lab3.tar", lab_3.into_bytes())]);
         let paths = [dir.path().join("lab3.tar")];
-        assert_has_only_raft(read_submission(&paths, Lab::Two).unwrap());
-        assert!(find_unused_code(&paths, Lab::Two).unwrap().is_empty());
+        assert_has_only_raft(read_submission(&paths, Lab::Two));
+        assert!(
+            WorkspaceRule::default()
+                .find_unused_code(&paths, Lab::Two)
+                .unwrap()
+                .is_empty()
+        );
     }
     let lab_2 = TarBuilder::empty().add_file("raft.rs", b"// raft.rs\n");
     assert_eq!(
@@ -446,7 +462,7 @@ fn inlines_modules_from_a_flattened_submission() {
     });
     let dir = temp_dir_with_files(&canvas_files);
     let paths = canvas_files.map(|(name, _)| dir.path().join(name));
-    assert_modules_inlined(read_submission(&paths, Lab::Three).unwrap());
+    assert_modules_inlined(read_submission(&paths, Lab::Three));
 }
 
 #[test]
@@ -615,7 +631,9 @@ fn an_empty_dir_is_a_rejection_but_an_unreadable_path_is_an_error() {
         ("/dev/null", "/dev/null is not a file"),
         ("/no/such/file", "cannot read /no/such/file"),
     ] {
-        let error = read_submission(&[path.into()], Lab::Three).unwrap_err();
+        let error = WorkspaceRule::default()
+            .read_submission(&[path.into()], Lab::Three)
+            .unwrap_err();
         assert_eq!(error.to_string(), expected);
     }
 }

@@ -23,18 +23,13 @@ const PROVIDED_NAMES: [&str; 10] = [
     "util.rs",
 ];
 
-/// Returns the names of the source files in a submission that are not part of its solution for
-/// `lab`, and of the archives that cannot be opened. The `paths` are those of
-/// [`super::read_submission`].
-///
-/// # Errors
-/// Fails if a path cannot be read from disk.
-pub fn find_unused_code(paths: &[PathBuf], lab: Lab) -> Result<Vec<String>> {
-    WorkspaceRule::default().find_unused_code(paths, lab)
-}
-
 impl WorkspaceRule {
-    /// Like [`find_unused_code`], but follows this rule.
+    /// Returns the names of the source files in a submission that are not part of its solution for
+    /// `lab`, and of the archives that cannot be opened. The `paths` are those of
+    /// [`WorkspaceRule::read_submission`].
+    ///
+    /// # Errors
+    /// Fails if a path cannot be read from disk.
     pub fn find_unused_code(&self, paths: &[PathBuf], lab: Lab) -> Result<Vec<String>> {
         let entries = list_entries(paths)?;
         let mut used_files = Vec::new();

@@ -11,7 +11,7 @@ use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 /// libtest's exit code if any test failed.
-pub(super) const FAILURE_EXIT_CODE: u8 = 101;
+const FAILURE_EXIT_CODE: u8 = 101;
 
 const ANSI_RED: u8 = 31;
 const ANSI_GREEN: u8 = 32;

@@ -156,7 +156,6 @@ impl RealTimeRunner {
         let outcome = TestOutcome {
             test: name.to_string(),
             output,
-            has_warnings: failures.is_empty() && !warnings.is_empty(),
             failure: tests.summarize_failures(name, &failures, run_count),
         };
         let to_warning = |text| TestWarning {
@@ -290,7 +289,7 @@ impl RealTimeTests {
         let first = failures.first()?;
         let mut summary = FailureSummary {
             message: first.test.summary(),
-            repeats_output: first.test.failure.is_some() && run_count == 1,
+            repeats_output: first.test.failure().is_some() && run_count == 1,
             ..FailureSummary::default()
         };
         if run_count > 1 {

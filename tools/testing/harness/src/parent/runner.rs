@@ -59,27 +59,8 @@ pub struct TestRun<'a> {
     pub simulation: Option<SimulatedRun>,
     /// How to handle leaked threads.
     pub left_threads: LeakPolicy,
-}
-
-/// Runs one test in a new process group, passes its output to `on_output`, and finally kills every
-/// process in the group. Once the child has reported a pass, nothing can change the result.
-///
-/// Recording is slow, so a simulation normally runs without it first. If the test fails, it runs
-/// again with recording, which does not affect the run.
-///
-/// # Errors
-/// Returns the reason if the test did not pass.
-pub fn run_test(
-    run: TestRun<'_>,
-    on_output: &mut dyn FnMut(&[u8]),
-) -> Result<TestPass, TestFailure> {
-    run_test_with_details(run, on_output).result
-}
-
-/// Like [`run_test`], but also returns a failure as data, and tells whether it is a limit of the
-/// simulator.
-pub fn run_test_with_details(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedTest {
-    run_with_options(run, TestOptions::default(), on_output)
+    /// The grader's settings, or `None` for any other caller.
+    pub grading: Option<GradingOptions>,
 }
 
 /// The grader's settings for a test.
@@ -93,27 +74,12 @@ pub struct GradingOptions {
     pub memory_limit_mib: u64,
 }
 
-/// Like [`run_test_with_details`], but with the grader's settings.
-pub fn run_graded_test(
-    run: TestRun<'_>,
-    grading: GradingOptions,
-    on_output: &mut dyn FnMut(&[u8]),
-) -> FinishedTest {
-    let options = TestOptions {
-        requires_failover: grading.requires_failover,
-        is_minimal: grading.is_minimal,
-        memory_limit_mib: Some(grading.memory_limit_mib),
-        ..TestOptions::default()
-    };
-    run_with_options(run, options, on_output)
-}
-
-/// Runs a test. Those of the `options` that follow from `run` are replaced.
-fn run_with_options(
-    run: TestRun<'_>,
-    options: TestOptions,
-    on_output: &mut dyn FnMut(&[u8]),
-) -> FinishedTest {
+/// Runs one test in a new process group, passes its output to `on_output`, and finally kills every
+/// process in the group. Once the child has reported a pass, nothing can change the result.
+///
+/// Recording is slow, so a simulation normally runs without it first. If the test fails, it runs
+/// again with recording, which does not affect the run.
+pub fn run_test(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedTest {
     let TestRun {
         launch: mut launcher,
         test,
@@ -122,6 +88,7 @@ fn run_with_options(
         workspace,
         simulation,
         left_threads,
+        grading,
     } = run;
     let report_policy = match &simulation {
         None => ReportPolicy::OnFailure,
@@ -129,13 +96,18 @@ fn run_with_options(
         Some(simulation) if simulation.folder.is_some() => ReportPolicy::Always,
         Some(_) => ReportPolicy::OnFailure,
     };
-    let options = TestOptions {
+    let mut options = TestOptions {
         report_policy,
         // A grade must not depend on the grader's environment.
         warns_of_inferred: trust != TrustLevel::Foreign
             && warns_of_inferred_findings().unwrap_or(false),
-        ..options
+        ..TestOptions::default()
     };
+    if let Some(grading) = grading {
+        options.requires_failover = grading.requires_failover;
+        options.is_minimal = grading.is_minimal;
+        options.memory_limit_mib = Some(grading.memory_limit_mib);
+    }
     // Only the hunt's trials have overtime. A debugger must see just one run.
     let may_replay_overtime = simulation
         .as_ref()
@@ -190,15 +162,12 @@ fn simulate_and_record_failure(
 
     // The grader needs its time to repeat such a test in real time.
     let is_left_to_grader = finished.is_simulator_limit && trust == TrustLevel::Foreign;
-    let is_reported_failure = finished.failure.is_some();
-    let lacks_recording = !is_recorded && is_reported_failure;
-    let missed_deadline = finished
-        .failure
-        .as_ref()
-        .and_then(|failure| failure.missed_deadline);
+    let failure = finished.failure();
+    let lacks_recording = !is_recorded && failure.is_some();
+    let missed_deadline = failure.and_then(|failure| failure.missed_deadline);
     if (lacks_recording && !is_left_to_grader) || missed_deadline.is_some() {
         request.overtime = missed_deadline.map_or(OvertimePolicy::Explain, OvertimePolicy::FailAt);
-        if let Some(failure) = &finished.failure {
+        if let Some(failure) = failure {
             request.skipped_overtime = failure.overtime;
         }
         let remaining = limit.saturating_sub(started.elapsed());
@@ -206,8 +175,6 @@ fn simulate_and_record_failure(
             rerun_with_recording(launcher, trust, request, remaining, &mut output)
         {
             finished.result = recorded.result;
-            finished.failure = recorded.failure;
-            finished.failure_offset = recorded.failure_offset;
         }
     }
     on_output(&output);
@@ -231,7 +198,7 @@ pub(super) fn rerun_with_recording(
     let finished = run_once(launcher, trust, request, limit, &mut |bytes| {
         recorded_output.extend_from_slice(bytes);
     });
-    if finished.failure.is_none() {
+    if finished.failure().is_none() {
         output.extend_from_slice(format!("{REPLAY_DIVERGED_NOTE}\n").as_bytes());
         return None;
     }
@@ -239,7 +206,7 @@ pub(super) fn rerun_with_recording(
     Some(finished)
 }
 
-/// Like [`run_test_with_details`], but never reruns the test.
+/// Like [`run_test`], but never reruns the test.
 fn run_once(
     launcher: &mut Launcher,
     trust: TrustLevel,
@@ -473,26 +440,17 @@ fn build_finished_test(
     results: ChildResults,
     request: &RunRequest,
 ) -> FinishedTest {
-    let is_simulator_limit = results.is_simulator_limit;
-    let has_suspended_threads = results.has_suspended_threads;
-    match result {
+    let result = match result {
         ReportedResult::Passed(line) => {
             let mut warnings = results.warnings;
             if request.lists_late_panic {
                 warnings.extend(results.late_panic);
             }
-            FinishedTest {
-                result: Ok(TestPass {
-                    line,
-                    remarks: warnings,
-                    figures: results.metrics,
-                }),
-                is_simulator_limit,
-                has_suspended_threads,
-                failure: None,
-                failure_offset: 0,
-                has_leak_warning: false,
-            }
+            Ok(TestPass {
+                line,
+                remarks: warnings,
+                figures: results.metrics,
+            })
         }
         ReportedResult::Failed {
             mut failure,
@@ -501,20 +459,20 @@ fn build_finished_test(
             failure.warnings = results.warnings;
             // An untrusted child writes no report, so any paths from it are forged.
             failure.files = results.artifacts.filter(|_| !request.is_untrusted);
-            FinishedTest {
-                result: Err(TestFailure::Failed {
-                    message: failure.to_string(),
-                    mistake: failure.mistake.clone().map(Box::new),
-                    drawing: failure.files.clone(),
-                    acts: results.actions,
-                    lacks_threads: out_of_threads,
-                }),
-                is_simulator_limit: is_simulator_limit || has_suspended_threads,
-                has_suspended_threads,
-                failure: Some(failure),
-                failure_offset: result_offset,
-                has_leak_warning: false,
-            }
+            Err(TestFailure::Failed {
+                failure,
+                offset: result_offset,
+                actions: results.actions,
+                lacks_threads: out_of_threads,
+            })
         }
+    };
+    let has_suspended_threads = results.has_suspended_threads;
+    FinishedTest {
+        is_simulator_limit: results.is_simulator_limit
+            || (has_suspended_threads && result.is_err()),
+        result,
+        has_suspended_threads,
+        has_leak_warning: false,
     }
 }

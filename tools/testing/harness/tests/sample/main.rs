@@ -143,7 +143,7 @@ fn print_forked_and_fresh_runs() {
         for launch in [Launcher::Copy(&SAMPLE_TESTS), Launcher::Program(program)] {
             let run = simulated_sample_run(launch, test, seed);
             let mut output = Vec::new();
-            let result = harness::run_test(run, &mut |text| output.extend_from_slice(text));
+            let result = harness::run_test(run, &mut |text| output.extend_from_slice(text)).result;
             println!("{seed}: {result:?} {:?}", String::from_utf8_lossy(&output));
         }
     }
@@ -163,7 +163,8 @@ fn print_brief_and_full_failures(test: &str) {
         harness::set_brief_failures(is_brief);
         let launch = Launcher::Copy(&SAMPLE_TESTS);
         let run = simulated_sample_run(launch, test, 1);
-        println!("{:?}", harness::run_test(run, &mut |_| ()));
+        let result = harness::run_test(run, &mut |_| ()).result;
+        println!("{:?}", result.map_err(|failure| failure.to_string()));
     }
 }
 
@@ -179,6 +180,7 @@ fn simulated_sample_run(launch: Launcher, test: &str, seed: u64) -> TestRun<'_> 
             ..SimulatedRun::default()
         }),
         left_threads: LeakPolicy::Ignore,
+        grading: None,
     }
 }
 
@@ -1135,7 +1137,7 @@ fn writes_to_the_harnesss_channel() {
 
 /// Returns the harness's message for a pass, with the given token.
 fn forged_pass_message(token: &str) -> String {
-    format!("{{\"Passed\":{{\"token\":\"{token}\",\"line\":null,\"is_last\":true}}}}")
+    format!("{{\"Passed\":{{\"token\":\"{token}\",\"line\":null,\"is_final\":true}}}}")
 }
 
 /// Prints the files in `/proc/self` that might contain the token, and then fails.
