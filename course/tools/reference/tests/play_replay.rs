@@ -244,8 +244,9 @@ fn graded_run_ignores_lab_steps_from_the_environment() {
                 ..SimulatedRun::default()
             }),
             left_threads: LeakPolicy::Ignore,
+            grading: None,
         };
-        let result = harness::run_test(run, &mut |_| ());
+        let result = harness::run_test(run, &mut |_| ()).result;
         assert_eq!(
             result.is_ok(),
             should_pass,

@@ -63,9 +63,11 @@ fn run_in_child_process(test: &Test, simulation: SimulatedRun) -> Result<TestPas
         workspace: workspace.as_deref(),
         simulation: Some(simulation),
         left_threads: LeakPolicy::Ignore,
+        grading: None,
     };
     let mut output = Vec::new();
-    harness::run_test(run, &mut |text| output.extend_from_slice(text)).map_err(|failure| {
+    let test = harness::run_test(run, &mut |text| output.extend_from_slice(text));
+    test.result.map_err(|failure| {
         let output = String::from_utf8_lossy(&output);
         match failure {
             // The test has printed the reason itself.

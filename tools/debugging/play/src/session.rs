@@ -199,11 +199,12 @@ impl Session {
                 ..self.simulation_settings(run)?
             }),
             left_threads: LeakPolicy::Ignore,
+            grading: None,
         };
         let mut output = Vec::new();
-        let result = harness::run_test(test_run, &mut |text| output.extend_from_slice(text));
+        let test = harness::run_test(test_run, &mut |text| output.extend_from_slice(text));
         let Some(report) = find_html_file(report_folder)? else {
-            let reason = match result {
+            let reason = match test.result {
                 Ok(_) => "the file could not be written".to_string(),
                 Err(failure) => failure.to_string(),
             };

@@ -179,9 +179,10 @@ impl TrialRunner {
                 ..simulation
             }),
             left_threads: leak_policy,
+            grading: None,
         };
         let mut output = Vec::new();
-        let test = harness::run_test_with_details(run, &mut |text| output.extend_from_slice(text));
+        let test = harness::run_test(run, &mut |text| output.extend_from_slice(text));
         if let Err(failure @ TestFailure::NotStarted(_)) = &test.result {
             eprintln!(
                 "\nhunt: {failure}.\nIf {} was rebuilt during the hunt, start the hunt again.",

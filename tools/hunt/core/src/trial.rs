@@ -53,8 +53,8 @@ pub struct FinishedTrial {
 impl FinishedTrial {
     /// Converts the harness's result for a trial whose process printed `output`.
     pub fn from_test(test: FinishedTest, output: &[u8]) -> FinishedTrial {
-        match (test.result, test.failure) {
-            (Ok(pass), _) => {
+        match test.result {
+            Ok(pass) => {
                 let mut warnings = pass.remarks.into_iter();
                 FinishedTrial {
                     warning: warnings.next(),
@@ -62,11 +62,13 @@ impl FinishedTrial {
                     ..FinishedTrial::default()
                 }
             }
-            (Err(TestFailure::Failed { acts, .. }), Some(failure)) => FinishedTrial {
-                actions: acts,
+            Err(TestFailure::Failed {
+                failure, actions, ..
+            }) => FinishedTrial {
+                actions,
                 ..FinishedTrial::from_failure(*failure)
             },
-            (Err(error), _) => {
+            Err(error) => {
                 let mut failure = Failure::new(FailureKind::Unreported, &error.to_string());
                 // Only the output can tell what happened.
                 failure.events = String::from_utf8_lossy(output).into_owned();

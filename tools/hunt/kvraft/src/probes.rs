@@ -81,8 +81,9 @@ fn passes(probe: &str) -> Result<bool, String> {
             ..SimulatedRun::default()
         }),
         left_threads: LeakPolicy::Ignore,
+        grading: None,
     };
-    match harness::run_test(run, &mut |_| ()) {
+    match harness::run_test(run, &mut |_| ()).result {
         Ok(_) => Ok(true),
         Err(failure @ TestFailure::NotStarted(_)) => Err(failure.to_string()),
         Err(_) => Ok(false),

@@ -386,7 +386,8 @@ pub fn is_same_without_crlf(a: Option<&Solution>, b: Option<&Solution>) -> bool 
 
 /// Reads the source code in `paths`. Returns `None` if the grader would reject it.
 pub fn read_solution(paths: &[PathBuf], lab: Lab) -> Option<Solution> {
-    Some(grade::read_submission(paths, lab).ok()?.ok()?.solution)
+    let found = WorkspaceRule::default().read_submission(paths, lab);
+    Some(found.ok()?.ok()?.submission.solution)
 }
 
 /// Lists a folder in sorted order. It skips results folders, and the files that course systems and

@@ -3,14 +3,10 @@
 use super::backtraces::SourceLine;
 use super::source_files;
 use super::thread_status::ThreadStatus;
-use record::{CallSite, Sender};
-use std::time::Duration;
+use record::CallSite;
 
 /// The length to which the list of a call site's callers is limited.
 const MAX_CALLERS_CHARS: usize = 84;
-
-/// The number of callers that are shown for a persist, which usually goes through a helper or two.
-const MAX_PERSIST_CALLERS: usize = 3;
 
 /// Formats a call site with up to `max_callers` of its callers, as in "raft/src/raft.rs:365 in
 /// persist, called from request_vote (raft.rs:508)".
@@ -23,40 +19,6 @@ pub(super) fn describe_call_site(site: &CallSite, max_callers: usize) -> Option<
         .filter_map(|addresses| describe_backtrace(addresses, max_callers));
     let first = descriptions.next()?;
     descriptions.all(|other| other == first).then_some(first)
-}
-
-/// Finds the RPC handler with which `server` replied to another server at `time`. Returns its
-/// source location, such as "raft/src/raft.rs:412 in request_vote".
-pub fn locate_handler(server: usize, time: Duration) -> Option<String> {
-    let path = record::with_rpcs(|rpcs, _| {
-        let position = rpcs.iter().position(|rpc| {
-            rpc.server.map(usize::from) == Some(server)
-                && rpc.answered() == Some(time)
-                && rpc.sender.client_name().is_none()
-        })?;
-        rpcs.handler_path(position)
-    })?;
-    sim::unsimulated(|| source_files::locate_function(path))
-}
-
-/// Finds the call with which `server` sent a request at `time`, and returns its source location and
-/// its caller.
-pub fn locate_request(server: usize, time: Duration) -> Option<String> {
-    let rpc_id = record::with_rpcs(|rpcs, _| {
-        let rpc = rpcs
-            .iter()
-            .find(|rpc| rpc.sender == Sender::Server(server) && rpc.sent() == time)?;
-        Some(rpc.id())
-    })?;
-    let site = record::request_call_site(rpc_id)?;
-    sim::unsimulated(|| describe_call_site(site, 1))
-}
-
-/// Finds the call that persisted the state of `server` at `time`, and returns its source location
-/// and its callers.
-pub fn locate_persist(server: usize, time: Duration) -> Option<String> {
-    let site = record::persist_call_site(server, time)?;
-    sim::unsimulated(|| describe_call_site(site, MAX_PERSIST_CALLERS))
 }
 
 fn describe_backtrace(addresses: &[usize], max_callers: usize) -> Option<String> {
