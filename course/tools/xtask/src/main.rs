@@ -16,6 +16,7 @@ mod output;
 mod process;
 mod progress;
 mod release;
+mod released_course;
 mod runner;
 mod settings;
 mod stopwatch;

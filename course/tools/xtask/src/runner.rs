@@ -4,6 +4,7 @@ use crate::catalog::Check;
 use crate::context::{Context, NotRun, Repository};
 use crate::interrupt;
 use crate::progress::SavedProgress;
+use crate::released_course;
 use crate::stopwatch::Stopwatch;
 use crate::workspace;
 use anyhow::{Error, Result, ensure};
@@ -37,6 +38,14 @@ pub fn run_checks(
         println!("Resuming: {skipped_count} of {total} checks have passed on this commit.");
     }
 
+    let mut released = None;
+    if checks
+        .iter()
+        .any(|c| released_course::is_needed_by(&c.name))
+    {
+        released = run_in_fresh_context(repository, released_course::copy_if_adapted)??;
+    }
+
     let total_stopwatch = Stopwatch::start();
     let mut failed_names = Vec::new();
     let mut names_not_run = Vec::new();
@@ -51,6 +60,10 @@ pub fn run_checks(
         let position = format!("[{}/{total}{failures}]", index + 1);
         println!("{position} {}: {}", check.name, check.description);
         let stopwatch = Stopwatch::start();
+        let repository = match &released {
+            Some(released) if released_course::is_needed_by(&check.name) => released,
+            _ => repository,
+        };
         match run_in_fresh_context(repository, |context| check.run(context))? {
             Ok(()) => {
                 println!("  passed in {stopwatch}");

@@ -5,7 +5,7 @@ use std::env;
 
 const FULL_SECONDS_PER_MUTANT: u64 = 600;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Settings {
     /// Whether these are the settings of the full check.
     pub is_full: bool,

@@ -75,7 +75,7 @@ pub fn remove_copy(root: &Path) -> Result<()> {
 }
 
 /// Makes cargo rebuild raft and kvraft, and their tests, in this workspace.
-fn touch_lab_sources(workspace: &Path) -> Result<()> {
+pub fn touch_lab_sources(workspace: &Path) -> Result<()> {
     for package in ["raft", "kvraft"] {
         for path in list_files(&workspace.join(package))? {
             let is_source = path.extension().is_some_and(|extension| extension == "rs");

@@ -22,7 +22,10 @@ pub fn check(context: &Context<'_>, part: &str, graded: &Output) -> Result<()> {
     let mut differences = Vec::new();
     let mut passed_count = 0;
     for (problem, points) in &scores {
-        let test = part.tests().iter().find(|test| test.problem == problem);
+        // The grader has the released rubric, whose numbers can differ from this program's.
+        let name = problem.trim_start_matches(char::is_numeric);
+        let mut tests = part.tests().iter();
+        let test = tests.find(|test| test.problem.trim_start_matches(char::is_numeric) == name);
         let test = test.with_context(|| format!("{part} has no problem {problem:?}"))?;
         let has_passed = passes_for_student(context, part.lab().package(), test.function)?;
         passed_count += usize::from(has_passed);
