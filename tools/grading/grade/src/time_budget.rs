@@ -149,6 +149,8 @@ mod tests {
     use super::*;
     use lab::LabPart;
 
+    const GO_LAB_TIME_LIMIT: Duration = Duration::from_secs(120);
+
     fn seconds(value: f64) -> Duration {
         Duration::from_secs_f64(value)
     }
@@ -201,8 +203,14 @@ mod tests {
     #[test]
     fn the_slowest_correct_design_fits_the_deadline_in_every_part() {
         for part in [LabPart::Lab2, LabPart::Lab2D, LabPart::Lab3] {
-            let reserves = part.tests().iter().map(time_reserved_for_real_time_run);
-            let total: Duration = reserves.sum();
+            let mut total = Duration::ZERO;
+            // A course may add tests or raise the limit, because the grader then simulates.
+            for test in part.tests() {
+                if test.measured_seconds.is_some() {
+                    let limit = test.limit.min(GO_LAB_TIME_LIMIT);
+                    total += time_reserved_for_real_time_run(&GradedTest { limit, ..*test });
+                }
+            }
             assert!(
                 total + TIME_RESERVED_FOR_BUILD < DEFAULT_DEADLINE,
                 "a slow solution needs {total:?} for part {part}. Grade its parts separately."
