@@ -12,7 +12,7 @@ const MAX_SUBMODULES: usize = 100;
 
 impl Submission {
     /// Returns the path of a submodule that a `.gitmodules` file names, but that has no files. The
-    /// `paths` are those of [`super::read_submission`].
+    /// `paths` are those of [`super::WorkspaceRule::read_submission`].
     ///
     /// # Errors
     /// Fails if a path cannot be read from disk.

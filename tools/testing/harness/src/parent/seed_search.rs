@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// How one run of a [`SeedSearch`] ended.
+/// How one run of [`OrderedRunner::search`](crate::OrderedRunner::search) ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SeedResult {
     /// The test passed.
