@@ -597,10 +597,7 @@ fn descriptions_of_invalid_or_long_values_end_with_an_ellipsis() {
         "bytes are left over"
     );
     let long = describe::<String>(&encode(&"é".repeat(5000)).unwrap());
-    assert!(
-        (990..1010).contains(&long.len()) && long.ends_with("é..."),
-        "{long}"
-    );
+    assert_eq!(long, format!("{:?}", "é".repeat(5000)));
 }
 
 #[test]

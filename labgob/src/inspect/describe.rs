@@ -12,9 +12,6 @@ use serde::de::{Deserialize, Error as _};
 use std::cell::Cell;
 use std::fmt::{self, Write};
 
-/// The length at which [`describe`] truncates its text.
-const MAX_DESCRIPTION_BYTES: usize = 1000;
-
 /// The limit on how much of a value [`fields`] reads. It counts fragments, which are the pieces
 /// that a text description of the value would consist of: names, scalars and punctuation.
 const MAX_DESCRIPTION_FRAGMENTS: usize = 8000;
@@ -38,8 +35,7 @@ pub fn lift_outline_limit() {
 /// Formats an encoded `T` as text, like Go's `%+v`.
 ///
 /// The field names come from the type's `Deserialize` implementation, so it does not need `Debug`.
-/// If the bytes are truncated or invalid, the text stops at that point and ends with `...`. Text
-/// longer than about 1000 bytes is cut off in the same way.
+/// If the bytes are truncated or invalid, the text stops at that point and ends with `...`.
 ///
 /// ```
 /// use labgob::describe;
@@ -89,7 +85,7 @@ fn with_empty_prefix(payload: &[u8]) -> Vec<u8> {
 
 fn describe_with(bytes: &[u8], decode: DecodeFn) -> String {
     let mut inspector = inspect_value(bytes, decode, &|| ValueInspector {
-        budget: MAX_DESCRIPTION_BYTES,
+        budget: usize::MAX,
         ..ValueInspector::default()
     });
     if !inspector.is_complete {

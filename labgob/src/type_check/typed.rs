@@ -64,6 +64,12 @@ impl TypedBytes {
         decode_payload(payload, self.writer())
     }
 
+    /// Returns the name of the type that was encoded, without any `&`, or "" if it is not known.
+    pub fn type_name(&self) -> &'static str {
+        let name = self.layout.as_ref().map_or("", |layout| layout.type_name);
+        name.trim_start_matches('&').trim_start_matches("mut ")
+    }
+
     /// Returns the encoded bytes.
     pub fn into_bytes(self) -> Vec<u8> {
         self.bytes
