@@ -1,6 +1,7 @@
 //! A process-wide hook that is notified of each stage of each RPC. The tests use it to record
 //! RPCs, which they show after a failure.
 
+use labgob::TypedBytes;
 use std::sync::OnceLock;
 
 /// Receives notifications about every RPC on every network in this process.
@@ -34,6 +35,8 @@ pub trait Observer: Send + Sync {
 /// Functions that format a handler's encoded messages as text, using [`labgob::describe`].
 #[derive(Clone, Copy, Debug)]
 pub struct Contents {
+    /// The name of the type that the handler takes.
+    pub args_type: &'static str,
     /// Formats the encoded arguments.
     pub args: fn(&[u8]) -> String,
     /// Formats the encoded reply.
@@ -69,7 +72,7 @@ pub struct Request<'a> {
     /// The service and method being called, such as `"Raft.AppendEntries"`.
     pub svc_meth: &'a str,
     /// The arguments, encoded with labgob.
-    pub args: &'a [u8],
+    pub args: &'a TypedBytes,
 }
 
 /// A stage that an RPC reaches after its request is sent.

@@ -47,7 +47,7 @@ static EARS: Ears = Ears {
 };
 
 impl Observer for Ears {
-    fn offers(&self, svc_meth: &str, Contents { args, reply }: Contents) {
+    fn offers(&self, svc_meth: &str, Contents { args, reply, .. }: Contents) {
         if svc_meth == "Greeter.Greet" {
             let you = labgob::encode("you").unwrap();
             assert_eq!((args(&you), reply(&you)), (r#""you""#.to_string(), r#""you""#.to_string()));

@@ -291,6 +291,7 @@ fn client_name(put: &PutArgs) -> String {
 fn register_method<A: DeserializeOwned, R: DeserializeOwned>(name: &str) {
     record::with_rpcs(|rpcs, _| {
         rpcs.method_mut(name).contents = Some(Contents {
+            args_type: std::any::type_name::<A>(),
             args: labgob::describe::<A>,
             reply: labgob::describe::<R>,
         });
