@@ -187,7 +187,7 @@ fn format_heading(history: &EventHistory, events: &[&Event]) -> String {
         remarks.push("2/1 is index/term".to_string());
     }
     match history.count_omitted(events) {
-        Count::Exactly(0) if since.is_empty() => {}
+        Count::AtLeast(0) if since.is_empty() => {}
         Count::Exactly(count) => remarks.push(format!("{count} left out{since}")),
         Count::AtLeast(count) => remarks.push(format!("{count}+ left out{since}")),
     }

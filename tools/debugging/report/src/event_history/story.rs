@@ -1,7 +1,7 @@
 //! Tells what one server did between the last moment at which it was right and the violation.
 //!
-//! This needs no checker, so it also works for a bug that none of them knows. Each entry of that
-//! period is in a row of the story, or in its list of omitted entries.
+//! This needs no checker, so it also works for a bug that none of them knows. Each entry from that
+//! moment until the failure is in a row of the story, or in its list of omitted entries.
 
 use super::event::{Anchor, Event};
 use super::subject::Subject;
@@ -13,7 +13,7 @@ use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::text::format_time;
 use record::CallSite;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 /// The number of entries that one row can stand for. Each must be decoded, which takes time.
@@ -22,7 +22,7 @@ const MAX_ENTRIES_PER_ROW: usize = 2500;
 /// The events of one server's story.
 pub(super) struct Story {
     pub(super) events: Vec<Event>,
-    /// The entries for which there was no room.
+    /// The entries for which there was no room, and those between the violation and the failure.
     pub(super) omitted: Vec<Citation>,
 }
 
@@ -124,13 +124,8 @@ pub(super) fn tell_story(
     capacity: usize,
 ) -> Story {
     let known = shown.iter().chain(faults).flat_map(|event| &event.entries);
-    let known = Vec::from_iter(known.map(|citation| topic(*citation)));
-    let mut entries = collect_rpcs(analysis, subject);
-    entries.append(&mut collect_local_entries(analysis, subject.server));
-    entries.retain(|entry| {
-        (subject.begin..=subject.end).contains(&entry.citation.time())
-            && !known.contains(&topic(entry.citation))
-    });
+    let mut known: HashSet<Topic> = known.map(|citation| topic(*citation)).collect();
+    let mut entries = collect_entries(analysis, subject, &known);
     entries.sort_by_key(|entry| entry.citation.time());
 
     let lives = analysis.servers.lives.iter();
@@ -143,29 +138,44 @@ pub(super) fn tell_story(
     let mut groups: Vec<Group> = periods.flat_map(group_entries).collect();
 
     // Each group needs at least one row, so only the most important ones have to be worded.
-    let mut omitted = Vec::new();
     groups.sort_by_key(|group| {
         let last = group.citations.last().map(|last| last.time());
         (group.likeness.importance(), last)
     });
-    for group in groups.drain(..groups.len().saturating_sub(capacity)) {
-        omitted.extend(group.citations);
-    }
+    groups.drain(..groups.len().saturating_sub(capacity));
     let mut rows = Vec::new();
     for group in groups {
         let likeness = group.likeness;
-        for mut event in group.into_events(analysis, &mut omitted) {
+        for mut event in group.into_events(analysis) {
             event.is_healthy = likeness.is_healthy(event.recorded_count());
             rows.push((likeness, event));
         }
     }
     rows.sort_by_key(|(likeness, event)| (likeness.importance(), event.at));
-    for (_, event) in rows.drain(..rows.len().saturating_sub(capacity)) {
-        omitted.extend(event.entries);
-    }
+    rows.drain(..rows.len().saturating_sub(capacity));
     let mut events = Vec::from_iter(rows.into_iter().map(|(_, event)| event));
     events.sort_by_key(|event| event.at);
+
+    let told = events.iter().flat_map(|event| &event.entries);
+    known.extend(told.map(|citation| topic(*citation)));
+    let untold = collect_entries(analysis, subject.until_failure(analysis), &known);
+    let omitted = Vec::from_iter(untold.into_iter().map(|entry| entry.citation));
     Story { events, omitted }
+}
+
+/// Returns the entries of the subject's server and period, other than the `known` ones.
+fn collect_entries(
+    analysis: &Analysis<'_>,
+    subject: Subject,
+    known: &HashSet<Topic>,
+) -> Vec<StoryEntry> {
+    let mut entries = collect_rpcs(analysis, subject);
+    entries.append(&mut collect_local_entries(analysis, subject.server));
+    entries.retain(|entry| {
+        (subject.begin..=subject.end).contains(&entry.citation.time())
+            && !known.contains(&topic(entry.citation))
+    });
+    entries
 }
 
 /// Identifies an entry of the recording. All stages of an RPC have the same topic.
@@ -183,14 +193,12 @@ pub(super) fn topic(citation: Citation) -> Topic {
 }
 
 impl Group {
-    /// Returns a row for each wording among the entries. Adds those without a row to `omitted`.
-    fn into_events(mut self, analysis: &Analysis<'_>, omitted: &mut Vec<Citation>) -> Vec<Event> {
+    /// Returns a row for each wording among the entries.
+    fn into_events(self, analysis: &Analysis<'_>) -> Vec<Event> {
         let excess = self.citations.len().saturating_sub(MAX_ENTRIES_PER_ROW);
-        omitted.extend(self.citations.drain(..excess));
         let mut rows: Vec<(Summary, Vec<Event>)> = Vec::new();
-        for citation in &self.citations {
+        for citation in &self.citations[excess..] {
             let Some(event) = describe_entry(analysis, *citation, Detail::Mergeable) else {
-                omitted.push(*citation);
                 continue;
             };
             let summary = Summary::new(&event.description);
@@ -413,15 +421,25 @@ mod tests {
     }
 
     #[test]
-    fn story_ends_at_the_violation_and_no_range_hides_a_skipped_index() {
+    fn events_after_the_violation_are_counted_and_no_range_hides_a_skipped_index() {
         let script = "10 apply 1 1 7; 20 apply 1 3 9; 30 0>1 append 2 9/2 yes";
+        let (lines, omitted_count) = tell(script, Some(Focus::Mark(1)), 9);
         assert_eq!(
-            tell(script, Some(Focus::Mark(1)), 9).0,
+            lines,
             [
                 "server 1 applied entry 1 (command 7)",
                 "server 1 applied entry 3 (command 9)"
             ]
         );
+        assert_eq!(omitted_count, 1);
+    }
+
+    #[test]
+    fn story_goes_on_after_the_last_call_of_the_failing_thread() {
+        let script = "10 start 1 1 7 1; 20 start 1 1 8 1; 30 apply 1 1 7";
+        let (lines, _) = tell(script, Some(Focus::Mark(0)), 9);
+        assert!(lines[0].starts_with("start(7 to 8)"), "{lines:?}");
+        assert_eq!(lines[1], "server 1 applied entry 1 (command 7)");
     }
 
     #[test]

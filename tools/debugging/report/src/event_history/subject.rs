@@ -19,6 +19,13 @@ pub(crate) struct Subject {
 }
 
 impl Subject {
+    /// Extends the period to the failure, which the test may have noticed long after the violation.
+    pub(super) fn until_failure(self, analysis: &Analysis<'_>) -> Subject {
+        let failed_at = analysis.servers.stopped_at.unwrap_or(analysis.end);
+        let end = self.end.max(failed_at);
+        Subject { end, ..self }
+    }
+
     /// Returns the server on which the cause in `diagnosis` happened, if it happened on one.
     pub(super) fn of_diagnosis(analysis: &Analysis<'_>, diagnosis: &Diagnosis) -> Option<Subject> {
         let server = diagnosis.proof.first()?.server()?;
@@ -51,7 +58,13 @@ impl Subject {
         match analysis.focus {
             Some(Focus::Mark(_)) => {
                 let command = analysis.focused_command()?;
-                Some(since_last_delivery(command.server, command.at, command.at))
+                // An apply can be the violation, but a `start` is only the thread's last call.
+                let end = if command.is_applied() {
+                    command.at
+                } else {
+                    end
+                };
+                Some(since_last_delivery(command.server, command.at, end))
             }
             // The last delivery may be the violation itself.
             Some(Focus::Server(server)) => {

@@ -35,7 +35,7 @@ pub(crate) fn verify(
     let Some(subject) = history.subject else {
         return Ok(request_count);
     };
-    let recorded = list_recorded_events(analysis, subject);
+    let recorded = list_recorded_events(analysis, subject.until_failure(analysis));
     let count_missing = |rows: &[&Event]| {
         let entries = rows.iter().flat_map(|row| &row.entries);
         let covered: HashSet<Topic> = entries.map(|entry| topic(*entry)).collect();
