@@ -7,11 +7,11 @@ use crate::analysis::facts::Role;
 use crate::analysis::text::format_seconds;
 use crate::event_history::event::{Anchor, Event};
 use crate::event_history::summary::Summary;
-use crate::event_history::wording::{shorten, without_struct_name};
+use crate::event_history::wording::{encoded_size, shorten, without_struct_name};
 use crate::explain::client_requests::{ClientRequest, IdFields, format_id_fields, return_time};
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, OperationTrace, StartUse};
-use record::{Focus, RecordedRpcs, ThreadActivity::Handler};
+use record::{Focus, RecordedRpcs, Rpc, ThreadActivity::Handler};
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
@@ -273,9 +273,13 @@ fn describe_outcome(
             let reply = rpc.and_then(|rpc| rpcs.describe_reply(rpc));
             let reply = without_struct_name(reply.as_deref().unwrap_or("(not recorded)"));
             // The recording has only the start of a long reply.
+            let size = rpc.and_then(Rpc::raw_reply).map_or(0, encoded_size);
             let reply = match reply.strip_suffix("...") {
-                Some(start) if start.starts_with('{') => format!("{start}(too long) }}"),
-                _ => reply,
+                Some(start) if start.starts_with('{') => {
+                    format!("{start}(too long) }} ({size} bytes)")
+                }
+                Some(_) => format!("{reply} ({size} bytes)"),
+                None => reply,
             };
             format!("replied {}", shorten_values(&reply))
         }

@@ -2,14 +2,11 @@
 
 use super::threads::{locate, locate_thread};
 use crate::analysis::coverage::Source;
-use crate::event_history::wording::shorten;
+use crate::event_history::wording::{Detail, format_message};
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, OperationTrace, Trace};
 use crate::partitions::format_server_list;
 use record::ThreadActivity::Conversion;
-
-/// A long request is cut to this many characters at each end.
-const REQUEST_END_CHARS: usize = 70;
 
 pub(super) fn list_notes(
     analysis: &ServiceAnalysis<'_, '_>,
@@ -44,7 +41,7 @@ fn describe_last_request(pending: &OperationTrace<'_>) -> Option<String> {
     record::with_rpcs(|rpcs, _| {
         let rpc = rpcs.get(last.request.rpc_id)?;
         let method = &rpcs.methods[usize::from(rpc.method)].name;
-        let args = shorten(&rpcs.describe_args(rpc)?, REQUEST_END_CHARS);
+        let args = format_message(rpcs.describe_args(rpc), rpc.raw_args(), Detail::Full)?;
         Some(format!("last request: {method} {args}"))
     })
 }
