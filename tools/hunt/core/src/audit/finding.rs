@@ -494,12 +494,11 @@ impl RestartedCluster<'_> {
         is_latest: bool,
     ) -> AuditFinding {
         self.finding_for_append(
-            "let a retried Append apply twice",
+            "let a resent Append apply twice",
             "undetected duplicate. A request took effect again when it was resent.".to_string(),
             EXACTLY_ONCE_RULE,
             append,
-            "It then resent that request, as a clerk does when a reply is lost, and the value was \
-             appended again",
+            "It then resent that request, and the value was appended again",
         )
         .help_if(
             !is_latest,

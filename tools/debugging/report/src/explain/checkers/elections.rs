@@ -344,7 +344,8 @@ pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option
 
     let from = first.from;
     let summary = format!(
-        "no leader. Server {from} won the election of term {}, but sent no AppendEntries in it.",
+        "no leader. Server {from} got a majority of votes in term {}, but sent no AppendEntries \
+         in it.",
         first.term?
     );
     let rule = "a candidate becomes leader once a majority, including itself, has voted for it \
@@ -354,7 +355,7 @@ pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option
         .with_cause(first.cite_result())
         .with_evidence(last.cite_result())
         .note(format!(
-            "at least {} more elections were won, and no winner sent AppendEntries",
+            "the same happened to a candidate in at least {} more elections",
             wins.len() - 1
         ));
     if let Some(stale_term) = first.reply_term

@@ -661,12 +661,20 @@ pub(super) fn find_wrong_start_index(analysis: &Analysis<'_>) -> Option<Diagnosi
     // calls are therefore known only for commands that were applied well before the first crash.
     let first_crash = analysis.servers.lives.iter().find(|event| !event.is_up);
     let cutoff = first_crash.map_or(analysis.end, |crash| crash.at.min(analysis.end));
-    let mut applies = commands
-        .iter()
-        .filter(|event| event.is_applied() && event.at + MAX_REACTION_TIME <= cutoff);
+    let last_term = analysis.role_changes().iter().map(|one| one.term).max();
+    let applies = || commands.iter().filter(|event| event.is_applied());
     let started = StartedCommands::new(analysis);
-    applies.find_map(|apply| {
+    applies().find_map(|apply| {
         let (start, others) = started.find_mismatched(apply)?.split_first()?;
+        // An unknown call explains the apply only if the known call's entry was applied too, or
+        // was lost in a later term.
+        let is_same_entry =
+            |other: &CommandEvent| other.index == start.index && other.command == start.command;
+        let may_be_lost =
+            matches!(start.step, CommandStage::Started(term) if last_term > Some(term));
+        if apply.at + MAX_REACTION_TIME > cutoff && (may_be_lost || applies().any(is_same_entry)) {
+            return None;
+        }
         // If the command was also started on another leader or in another term, an entry may
         // simply have been lost.
         let is_competing =

@@ -11,10 +11,11 @@ use crate::explain::command_log::Fate;
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Delivery, StartUse};
 
-const REGISTRATION_HELP: &str = "call `start` and register the handler under the service's lock, \
-    and release that lock before the handler waits";
+const REGISTRATION_HELP: &str = "check that a handler is registered before its entry can be \
+    applied, and that it waits without the service's lock";
 
-const WAKEUP_HELP: &str = "wake the handler for every kind of command, even for a duplicate";
+const WAKEUP_HELP: &str =
+    "check that every result, even a duplicate's, reaches its own handler and no other";
 
 /// Finds a handler that keeps waiting although its server has applied the request's entry.
 pub(super) fn find_unanswered_applied_request(
