@@ -1,5 +1,13 @@
 // debugging.check appends this test to the minimal handout's kvraft/tests/test_test.rs. Five
-// servers answer five methods each, with long messages that differ from server to server.
+// servers answer five methods each, with long messages that differ from server to server. The last
+// request has the wrong type, and its server is unreachable.
+
+#[derive(Default, serde::Serialize, serde::Deserialize)]
+enum Verdict {
+    #[default]
+    Unknown,
+    Stale(Option<i64>, labgob::Bytes),
+}
 
 #[derive(Default, serde::Serialize, serde::Deserialize)]
 struct LongMessage {
@@ -15,7 +23,9 @@ fn fails_after_many_rpcs() {
     for me in 0..5 {
         let mut service = labrpc::Service::new("Echo");
         for method in methods {
-            let echo = |_: &(), args: &LongMessage, reply: &mut i64| *reply = args.last_field;
+            let echo = |_: &(), args: &LongMessage, reply: &mut Verdict| {
+                *reply = Verdict::Stale(Some(args.last_field), vec![0; 50].into());
+            };
             service = service.method(method, &Arc::new(()), echo);
         }
         let mut server = labrpc::Server::new();
@@ -30,8 +40,11 @@ fn fails_after_many_rpcs() {
             last_field: -1 - me,
         };
         for method in methods {
-            assert!(end.call(&format!("Echo.{method}"), &args, &mut 0_i64));
+            assert!(end.call(&format!("Echo.{method}"), &args, &mut Verdict::Unknown));
         }
     }
+    let end = net.make_end("disabled");
+    net.connect("disabled", 0);
+    end.call("Echo.A", &7_u8, &mut Verdict::Unknown);
     panic!("on purpose");
 }

@@ -1,98 +1,85 @@
-//! Records the last RPC of each method that each server answered, for a failed or stuck test.
+//! Records the last RPC of each method to each server, for a failed or stuck test.
 
 use super::harness::elapsed;
-use labgob::{Outline, Scalar, Token};
-use labrpc::{Contents, Failure, Observer, Outlines, Request, Step};
+use labrpc::{Contents, Failure, Observer, Request, Step};
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const MAX_LINES: usize = 30;
 const MAX_COLUMNS: usize = 88;
 const LABEL_COLUMNS: usize = 22;
+const MAX_VALUE_CHARS: usize = 20;
 
 #[derive(Default)]
 pub struct LastRpcs(Mutex<Traffic>);
 
 #[derive(Clone, Default)]
 struct Traffic {
-    outlines: BTreeMap<String, Outlines>,
+    handlers: BTreeMap<String, Contents>,
     routes: Vec<Route>,
-    /// The route and the arguments of each unanswered request, by its ID.
-    pending: HashMap<u64, (usize, Vec<u8>)>,
-    last_id: u64,
 }
 
-/// The RPCs of one method to one server, with the time and the messages of the last answer.
+/// The RPCs of one method to one server, with the last one that was sent.
 #[derive(Clone, Default)]
 struct Route {
     method: String,
     server: String,
-    sent: usize,
-    answered: usize,
+    sent: u64,
+    answered: u64,
     time: Duration,
     args: Vec<u8>,
-    reply: Vec<u8>,
+    args_type: &'static str,
+    reply: Option<Vec<u8>>,
+    failure: Option<Failure>,
 }
 
 impl Observer for LastRpcs {
-    fn offers(&self, _: &str, _: Contents) {}
-
-    fn offers_outlines(&self, method: &str, outlines: Outlines) {
-        self.0.lock().outlines.insert(method.into(), outlines);
+    fn offers(&self, method: &str, handler: Contents) {
+        self.0.lock().handlers.insert(method.into(), handler);
     }
 
+    /// Returns an ID whose low 16 bits are the route. The rest is the RPC's number on that route.
     fn sends(&self, request: Request<'_>) -> u64 {
         let (method, server) = (request.svc_meth, request.server.unwrap_or("?"));
-        let args = request.args.to_vec();
-        let traffic = &mut *self.0.lock();
+        let routes = &mut self.0.lock().routes;
         let is_route = |route: &Route| route.server == server && route.method == method;
-        let index = traffic.routes.iter().position(is_route).unwrap_or_else(|| {
+        let index = routes.iter().position(is_route).unwrap_or_else(|| {
             let mut route = Route::default();
             (route.method, route.server) = (method.into(), server.into());
-            traffic.routes.push(route);
-            traffic.routes.len() - 1
+            routes.push(route);
+            routes.len() - 1
         });
-        traffic.routes[index].sent += 1;
-        traffic.last_id += 1;
-        traffic.pending.insert(traffic.last_id, (index, args));
-        traffic.last_id
+        let route = &mut routes[index];
+        route.sent += 1;
+        (route.time, route.reply, route.failure) = (elapsed(), None, None);
+        (route.args, route.args_type) = (request.args.to_vec(), request.args.type_name());
+        route.sent << 16 | index as u64
     }
 
-    fn happens(&self, rpc: u64, step: Step<'_>) {
-        // After `CutOff`, a handler may still be running.
-        if matches!(step, Step::Fails(failure) if failure != Failure::CutOff) {
-            self.0.lock().pending.remove(&rpc);
-        } else if let Step::Answers(reply) = step
-            && let mut traffic = self.0.lock()
-            && let Some((index, args)) = traffic.pending.remove(&rpc)
-        {
-            let route = &mut traffic.routes[index];
-            route.answered += 1;
-            route.time = elapsed();
-            route.args = args;
-            reply.clone_into(&mut route.reply);
+    fn happens(&self, id: u64, step: Step<'_>) {
+        let route = &mut self.0.lock().routes[usize::from(id as u16)];
+        route.answered += u64::from(matches!(step, Step::Answers(_)));
+        match step {
+            Step::Answers(reply) if id >> 16 == route.sent => route.reply = Some(reply.to_vec()),
+            Step::Fails(failure) if id >> 16 == route.sent => route.failure = Some(failure),
+            _ => {}
         }
     }
 }
 
 impl LastRpcs {
-    /// Describes the RPCs so far. To save lines, it omits repeated field names, and then old rows.
+    /// Describes the RPCs so far. To save lines, it omits the oldest rows of each method.
     pub fn describe(&self) -> String {
-        labgob::lift_outline_limit();
         let traffic = self.0.lock().clone();
-        let mut text = traffic.describe(true, usize::MAX);
-        for max_rows in [usize::MAX, 4, 3, 2, 1, 0] {
-            if text.lines().count() > MAX_LINES {
-                text = traffic.describe(false, max_rows);
-            }
-        }
-        text
+        let texts = [usize::MAX, 4, 3, 2, 1].map(|max_rows| traffic.describe(max_rows));
+        let fits = |text: &String| text.lines().count() <= MAX_LINES;
+        texts.into_iter().find(fits).unwrap_or(traffic.describe(0))
     }
 }
 
 impl Traffic {
-    fn describe(&self, repeats_names: bool, max_rows: usize) -> String {
+    fn describe(&self, max_rows: usize) -> String {
         let servers = BTreeSet::from_iter(self.routes.iter().map(|route| &*route.server));
         if servers.is_empty() {
             return format!("No RPC was sent in {} s.\n", seconds(elapsed()));
@@ -126,29 +113,37 @@ impl Traffic {
             }
 
             // Servers with the same messages share a row. The newest row comes first.
-            routes.retain(|route| route.answered > 0);
             routes.sort_by_key(|route| std::cmp::Reverse(route.time));
-            for row in 0..max_rows {
+            for _ in 0..max_rows {
                 let Some(&last) = routes.first() else { break };
-                let is_same = |r: &mut &Route| r.args == last.args && r.reply == last.reply;
+                let messages = self.describe_messages(last);
+                let is_same = |route: &mut &Route| self.describe_messages(route) == messages;
                 let same = Vec::from_iter(routes.extract_if(.., is_same));
                 let names = BTreeSet::from_iter(same.iter().map(|route| &*route.server));
                 let names = Vec::from_iter(names).join(",");
-                let mut times = [same[same.len() - 1], last]
-                    .map(|r| seconds(r.time))
-                    .to_vec();
+                let mut times = vec![seconds(same[same.len() - 1].time), seconds(last.time)];
                 times.dedup();
-                let format = |outline| format_message(&outline, repeats_names || row == 0);
-                let args = format((self.outlines[method].args)(&last.args));
-                let reply = format((self.outlines[method].reply)(&last.reply));
                 let times = times.join("-");
-                text += &wrap(&format!("  to {names} at {times} s: {args} -> {reply}"));
+                text += &wrap(&format!("  to {names} at {times} s: {messages}"));
             }
             if !routes.is_empty() {
-                text += "  (older rows are left out)\n";
+                text += &format!("  ({} more left out)\n", routes.len());
             }
         }
         text
+    }
+
+    fn describe_messages(&self, route: &Route) -> String {
+        // A handler accepts some types besides its own, but only its reply proves that.
+        let accepts = |one: &&Contents| one.args_type == route.args_type || route.reply.is_some();
+        let handler = self.handlers.get(&route.method).filter(accepts);
+        let args = handler.map(|handler| shorten((handler.args)(&route.args)));
+        let args = args.unwrap_or(format!("a value of type {}", route.args_type));
+        match (handler.zip(route.reply.as_ref()), route.failure) {
+            (Some((handler, reply)), _) => args + " -> " + &shorten((handler.reply)(reply)),
+            (None, Some(failure)) => format!("{args} -> no reply ({failure:?})"),
+            (None, None) => format!("{args} -> no reply yet"),
+        }
     }
 }
 
@@ -156,38 +151,38 @@ fn seconds(time: Duration) -> String {
     format!("{:.1}", time.as_secs_f64())
 }
 
-/// Formats a message as in `{term: 2, entries: [len 3]}`.
-fn format_message(outline: &Outline, has_names: bool) -> String {
-    let mut text = String::new();
-    for (i, token) in outline.tokens.iter().enumerate() {
-        text += &match *token {
-            Token::Enter(name) => {
-                let is_first = i == 0 || outline.tokens[i - 1] != Token::Leave;
-                let label = name.filter(|_| has_names).map(|name| format!("{name}: "));
-                String::from(if is_first { "{" } else { ", " }) + &label.unwrap_or_default()
-            }
-            Token::Leave if matches!(outline.tokens.get(i + 1), Some(Token::Enter(_))) => continue,
-            Token::Leave => "}".into(),
-            Token::Variant(name) => name.into(),
-            Token::None => "None".into(),
-            Token::Scalar(index) => match &outline.fields[index].value {
-                Scalar::Bool(value) => value.to_string(),
-                Scalar::Number(value) => shorten(value.cast_signed().to_string()),
-                Scalar::Text(value) => shorten(format!("\"{}\"", value.escape_default())),
-                Scalar::Bytes(bytes) => format!("[{} bytes]", bytes.len()),
-                Scalar::Length(count) => format!("[len {count}]"),
-            },
-        };
+/// Shortens a message, as in `Args { term: 2, entries: [len 30], data: 512 bytes }`.
+fn shorten(text: String) -> String {
+    let mut short: Vec<char> = Vec::new();
+    // The position of each open bracket or quote, and the commas or characters after it.
+    let mut open: Vec<(usize, usize)> = Vec::new();
+    let mut chars = text.chars();
+    while let Some(next) = chars.next() {
+        let depth = open.len();
+        let (start, count) = open.last().copied().unwrap_or((short.len(), 0));
+        let is_in_string = short.get(start) == Some(&'"');
+        let is_long = short.len() - start > MAX_VALUE_CHARS;
+        short.push(next);
+        short.extend(if next == '\\' { chars.next() } else { None });
+        match (next, is_in_string) {
+            ('"' | '(' | '[' | '{', false) => open.push((short.len() - 1, 0)),
+            ('"', true) | (')' | ']' | '}', false) => open.truncate(depth.saturating_sub(1)),
+            (_, true) | (',', false) if depth > 0 => open[depth - 1].1 += 1,
+            _ => {}
+        }
+        if open.len() >= depth || !is_long {
+            continue;
+        } else if is_in_string && String::from_iter(&short[..start]).ends_with(" bytes ") {
+            short.truncate(start - 1);
+        } else if is_in_string {
+            let middle = start + MAX_VALUE_CHARS / 2..short.len() - MAX_VALUE_CHARS / 2;
+            short.splice(middle, "..".chars());
+            short.extend(format!(" ({count} chars)").chars());
+        } else if next != ')' && !short.ends_with(&[' ', '}']) {
+            short.splice(start.., format!("[len {}]", count + 1).chars());
+        }
     }
-    text
-}
-
-fn shorten(mut ascii: String) -> String {
-    const KEPT_AT_EACH_END: usize = 8;
-    if ascii.len() > 2 * KEPT_AT_EACH_END + 2 {
-        ascii.replace_range(KEPT_AT_EACH_END..ascii.len() - KEPT_AT_EACH_END, "..");
-    }
-    ascii
+    String::from_iter(short)
 }
 
 /// Breaks a line between fields or columns, and ends it.
@@ -196,11 +191,8 @@ fn wrap(line: &str) -> String {
     let breaks = spaces.filter(|at| line[..*at].ends_with([',', '>', '}', ' ']));
     match breaks.take_while(|at| *at <= MAX_COLUMNS).last() {
         Some(at) if line.len() > MAX_COLUMNS && at > LABEL_COLUMNS => {
-            format!(
-                "{}\n{}",
-                &line[..at],
-                wrap(&format!("     {}", &line[at..]))
-            )
+            let rest = wrap(&format!("     {}", &line[at..]));
+            format!("{}\n{rest}", &line[..at])
         }
         _ => format!("{line}\n"),
     }
