@@ -11,7 +11,7 @@ use crate::votes::VoteFormat;
 /// What the recorded RPCs of one trial (one run of the hunt) show about the servers.
 #[derive(Default)]
 pub struct Examination {
-    /// The result of [`has_safety_violation`](crate::has_safety_violation).
+    /// Whether the RPCs prove that a server violated one of Raft's safety rules.
     pub has_safety_violation: bool,
     /// For each time that a server persisted its state, what that state must contain. The list is
     /// empty if the RPCs could not be interpreted.
@@ -23,15 +23,10 @@ pub struct Examination {
     pub naming_problem: Option<String>,
 }
 
-/// Examines the RPCs recorded so far. `saves` must be in chronological order.
+/// Examines the RPCs recorded so far, and counts the messages that were checked against each safety
+/// rule. `saves` must be in chronological order.
 ///
 /// No other thread may run during this call.
-pub fn examine_recording(saves: &[Save]) -> Examination {
-    examine_and_count(saves).0
-}
-
-/// Like [`examine_recording`], but also returns how many messages were checked against each safety
-/// rule.
 pub fn examine_and_count(saves: &[Save]) -> (Examination, RuleCounts) {
     Recording::with_server_data(|recording| {
         let vote_format = recording

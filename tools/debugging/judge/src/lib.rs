@@ -6,7 +6,7 @@
 //! and the workspace's profile optimizes only this copy.
 //!
 //! The crate also has the part of the hunt's persistence audit that interprets RPCs. See
-//! [`examine_recording`].
+//! [`examine_and_count`].
 //!
 //! The `analysis` module is private here, so the compiler generates code only for the functions
 //! that the exported ones call. As a library crate of its own, all of it would be optimized.
@@ -21,7 +21,6 @@ mod votes;
 pub use analysis::durability::{
     Circumstances, EntryPromise, Promises, Save, TermPromise, VotePromise,
 };
-pub use analysis::safety::has_safety_violation;
 pub use analysis::safety::rule_counts::RuleCounts;
-pub use examination::{Examination, examine_and_count, examine_recording};
+pub use examination::{Examination, examine_and_count};
 pub use votes::{Candidacy, RivalRequest, VoteFormat};

@@ -205,7 +205,7 @@ impl Failure {
 
     /// Removes the last detail that is not the test's help, but never the first. Returns whether
     /// there was one.
-    pub fn remove_last_detail(&mut self) -> bool {
+    pub(crate) fn remove_last_detail(&mut self) -> bool {
         let mut lines = Vec::from_iter(self.details.lines());
         let last = lines
             .iter()

@@ -18,7 +18,6 @@ const MAX_IDLE_TIME_OF_SLOW_TEST: Duration = Duration::from_secs(10);
 const MAX_LISTED_PENDING_OPERATIONS: usize = 12;
 
 /// The start of the line above the events, with the line break before it.
-#[doc(hidden)]
 pub const EVENTS_HEADING: &str = "\nWhat happened before";
 
 /// Lists the current test's pending operations, oldest first, followed by those that completed most

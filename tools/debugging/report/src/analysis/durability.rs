@@ -57,7 +57,7 @@ pub struct VotePromise {
     /// Another server, which was never the leader in this term and so must not get the vote.
     pub rival: usize,
     /// The position of the RequestVote among all recorded RPCs.
-    pub rpc_number: usize,
+    pub(crate) rpc_number: usize,
     /// When the server replied.
     pub at: Duration,
 }

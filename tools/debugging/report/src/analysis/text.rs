@@ -2,9 +2,12 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use textwrap::{Options, WordSplitter};
 
 /// The width of a graded test's failure. Autolab shows 88 columns, and a grader's indent takes six.
 pub const GRADED_WIDTH_COLUMNS: usize = 82;
+
+const NO_BREAK_SPACE: &str = "\u{a0}";
 
 static WIDTH_COLUMNS: AtomicUsize = AtomicUsize::new(100);
 
@@ -32,33 +35,23 @@ pub(crate) fn format_time(time: Duration) -> String {
 /// Returns `prefix` followed by `text`, broken at spaces into lines that are indented past the
 /// prefix.
 pub(crate) fn wrap_line(prefix: &str, text: &str) -> String {
-    let indent = prefix.len();
-    let mut wrapped = prefix.to_string();
-    let mut column = indent;
-    for (position, word) in split_at_line_breaks(text).iter().enumerate() {
-        let length = word.chars().count();
-        if position > 0 && column + 1 + length > message_width() {
-            wrapped.push('\n');
-            wrapped.push_str(&" ".repeat(indent));
-            column = indent;
-        } else if position > 0 {
-            wrapped.push(' ');
-            column += 1;
-        }
-        wrapped.push_str(word);
-        column += length;
-    }
-    wrapped
+    let indent = " ".repeat(prefix.len());
+    let options = Options::new(message_width())
+        .initial_indent(prefix)
+        .subsequent_indent(&indent)
+        .break_words(false)
+        .word_splitter(WordSplitter::NoHyphenation);
+    textwrap::fill(&join_inseparable_words(text), options).replace(NO_BREAK_SPACE, " ")
 }
 
-/// Splits `text` at the spaces where a line may end. A function stays with its place, as in
+/// Replaces the spaces in `text` where a line must not end. A function stays with its place, as in
 /// "send (raft.rs:594)" or "raft.rs:594 in send", and a time stays with its unit.
-fn split_at_line_breaks(text: &str) -> Vec<String> {
+fn join_inseparable_words(text: &str) -> String {
     let words: Vec<&str> = text.split(' ').collect();
     let is_place = |word: &str| word.starts_with('(') && word.contains(".rs:");
     let is_unit = |word: &str| word.trim_end_matches([',', ')']) == "s";
     let groups = words.chunk_by(|word, next| {
         is_place(next) || is_unit(next) || *word == "in" || (word.contains(".rs:") && *next == "in")
     });
-    groups.map(|group| group.join(" ")).collect()
+    Vec::from_iter(groups.map(|group| group.join(NO_BREAK_SPACE))).join(" ")
 }

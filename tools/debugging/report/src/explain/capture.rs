@@ -56,7 +56,6 @@ impl Recording {
     }
 
     /// Records the servers on which the key/value service is waiting for a lock or for `start`.
-    #[doc(hidden)]
     pub fn set_locked_out_handlers(&mut self, servers: Vec<usize>) {
         self.locked_out_handlers = servers;
     }
