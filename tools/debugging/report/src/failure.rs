@@ -46,6 +46,8 @@ pub enum FailureKind {
     Hang,
     /// Operations took too long, but their results were correct.
     Slow,
+    /// A step that the user added does not fit the run. This says nothing about the solution.
+    InvalidStep,
     /// The test's process gave no result.
     Unreported,
 }

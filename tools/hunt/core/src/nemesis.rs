@@ -80,7 +80,11 @@ impl Nemesis<'_> {
         for step in steps.take_while(|step| step.at < scenario.duration()) {
             sleep(step.at.saturating_sub(harness::elapsed()));
             if !self.cluster.perform(&step.act) {
-                harness::fail(&format!("the step \"{step}\" is not possible in this run"));
+                let error = step.to_unsupported_error().to_string();
+                harness::fail_with(harness::Failure::new(
+                    harness::FailureKind::InvalidStep,
+                    &error,
+                ));
             }
         }
     }

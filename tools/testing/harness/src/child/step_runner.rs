@@ -1,7 +1,8 @@
 //! A thread that executes the timed steps that the user adds with `LAB_STEPS` or `make play`.
 
 use super::{ipc, lock_ignoring_poison, watchdog};
-use record::actions::{Action, Step, Steps};
+use record::actions::{Action, InvalidStep, Step, Steps};
+use report::{Failure, FailureKind};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -28,12 +29,16 @@ pub fn set_step_handler(
     handler: impl Fn(&'static Action) -> bool + Send + Sync + 'static,
 ) {
     if let Err(error) = sim::unsimulated(|| steps().check_server_numbers(server_count)) {
-        watchdog::fail(&error.to_string());
+        reject_step(&error);
     }
     let handler: Arc<StepHandler> = Arc::new(handler);
     let previous = sim::unsimulated(|| lock_ignoring_poison(&STEP_HANDLER).replace(handler));
     // Drop the previous handler inside the simulation, because doing so may wake other threads.
     drop(previous);
+}
+
+fn reject_step(error: &InvalidStep) -> ! {
+    watchdog::fail_with(Failure::new(FailureKind::InvalidStep, &error.to_string()))
 }
 
 /// Iterates over the steps that this thread has to wake up for. Waking it for a `wait` step
@@ -62,7 +67,7 @@ fn run_steps() {
         std::thread::sleep(step.at.saturating_sub(record::elapsed()));
         let handler = wait_for_step_handler();
         if !handler(&step.act) {
-            watchdog::fail(&format!("the step \"{step}\" is not possible in this run"));
+            reject_step(&step.to_unsupported_error());
         }
     }
     // Sleep instead of exiting, as if there were another step. That way, appending a step does not
