@@ -82,9 +82,6 @@ impl TraceTable {
         table.replaces_events = replaces_events;
         table.add_cited_events(analysis, trace, &citations);
         table.add_holds(analysis, trace);
-        if let Some(row) = cited_rpcs.first().and_then(|number| table.row_of(*number)) {
-            row.event.is_cause = true;
-        }
         Some(table)
     }
 
