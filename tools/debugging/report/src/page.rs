@@ -206,7 +206,10 @@ fn report_json(
         .map(|(id, client)| (id.to_string(), client))
         .collect();
     let trace = input.story.trace.as_ref();
-    let mut events = trace.map(TraceTable::to_events).unwrap_or_default();
+    let (mut events, trace_cells) = match trace {
+        Some(trace) => trace_rows(trace, &input.story.events),
+        None => Default::default(),
+    };
     events.extend_from_slice(input.story.listed_events());
     let all_events = Vec::from_iter(&input.story.events);
     let omitted_count = input.story.count_omitted(&all_events);
@@ -247,7 +250,7 @@ fn report_json(
         // If "story" starts with the trace of an operation, its table. Otherwise null.
         "trace": trace.map(|trace| json!({
             "heading": trace.heading,
-            "rows": trace.cells(),
+            "rows": trace_cells,
             "notes": trace.notes,
         })),
         // The decoded commands that the terminal shows, and all of them. Or else null.
@@ -285,6 +288,29 @@ fn report_json(
         rest,
     };
     serde_json::to_string(&data).expect("every key is a string")
+}
+
+/// Returns the event and the cells of each row of a trace. If the trace replaces `events`, their
+/// cause is marked in it. The cause gets a row of its own if it has none, as a wrong request does,
+/// whose row would blame the server's reply.
+fn trace_rows<'a>(trace: &'a TraceTable, events: &'a [Event]) -> (Vec<Event>, Vec<Vec<&'a str>>) {
+    let mut rows = trace.to_events();
+    let mut cells = trace.cells();
+    let cause = events.iter().find(|event| event.is_cause);
+    if let Some(cause) = cause.filter(|_| trace.replaces_events) {
+        // The row of a reply has the time at which its request arrived.
+        let is_reply = matches!(cause.anchor, Anchor::Rpc { is_reply: true, .. });
+        let is_cause = |row: &Event| row.anchor == cause.anchor && (is_reply || row.at == cause.at);
+        if let Some(position) = rows.iter().position(is_cause) {
+            rows[position].is_cause = true;
+        } else {
+            let later = rows.iter().position(|row| row.at >= cause.at);
+            let position = later.unwrap_or(rows.len());
+            rows.insert(position, cause.clone());
+            cells.insert(position, vec![&cause.description]);
+        }
+    }
+    (rows, cells)
 }
 
 fn counterexample_json(counterexample: &Counterexample) -> Value {

@@ -100,6 +100,7 @@ function causalityTable(message) {
     .map(({ item, time, relation, text }) => ({
       cells: item ? [formatTime(time), relation, itemHeading(item)] : ["", relation, text],
       item,
+      t: time,
     }));
   return createItemTable("Cause and effect", ["time", "", "event"], rows, "causality");
 }

@@ -66,14 +66,14 @@ function createEntry(log, index) {
   return entry;
 }
 
-// Creates the cell for the indexes from `first` to `last`, with the leader's markers below it.
-function createSlot(content, first, last, { nextIndex, matchIndex } = {}) {
+// Creates the cell for one or more indexes, with the leader's markers below it.
+function createSlot(content, indexes, { nextIndex, matchIndex } = {}) {
   const slot = createElement("span", undefined, "slot");
-  const isHere = (index) => index >= first && index <= last;
+  const isHere = (index) => indexes.includes(index);
   const markers = `${isHere(matchIndex) ? "●" : ""}${isHere(nextIndex) ? "▲" : ""}`;
   slot.append(content, createElement("span", markers, "markers"));
-  slot.style.setProperty("--span", last - first + 1);
-  slot.dataset.index = last;
+  slot.style.setProperty("--span", indexes.length);
+  slot.dataset.index = Math.max(...indexes);
   return slot;
 }
 
@@ -83,25 +83,25 @@ function createLogSlots(log, indexes, progress) {
   const slots = remaining.map((index) => {
     let content = log.mayHaveMore ? "?" : "";
     if (index <= log.entries.length) content = createEntry(log, index);
-    return createSlot(content, index, index, progress);
+    return createSlot(content, [index], progress);
   });
   const covered = indexes.length - remaining.length;
   if (covered === 0) return slots;
   const snapshot = createElement("span", undefined, "entry snapshot");
   snapshot.append(createElement("b", "snapshot"), createElement("span", `to ${log.snapshotIndex}`));
-  return [createSlot(snapshot, indexes[0], indexes[covered - 1], progress), ...slots];
+  return [createSlot(snapshot, indexes.slice(0, covered), progress), ...slots];
 }
 
 // Returns as many indexes as fit: those around `focusIndex`, or else the last ones and a free one.
-function chooseLogIndexes(logs, focusIndex, totalCount) {
+function chooseClusterLogIndexes(logs, focusIndex, totalCount) {
   const tables = byId("cluster-tables");
   const width = tables.clientWidth / parseFloat(getComputedStyle(tables).fontSize) - 2;
   const room = width - SERVER_COLUMN_WIDTH - totalCount * TOTAL_COLUMN_WIDTH;
   const columnWidth = keyValueOperations.length > 0 ? OPERATION_COLUMN_WIDTH : COMMAND_COLUMN_WIDTH;
   const columns = Math.max(2, Math.floor(room / columnWidth));
   const lastIndex = Math.max(...logs.map((log) => log.entries.length)) + 1;
-  const firstIndex = Math.max(1, Math.min(lastIndex - columns + 1, focusIndex - (columns >> 1)));
-  return Array.from({ length: columns }, (_, column) => firstIndex + column);
+  const range = { columns, lastIndex, centerIndex: focusIndex };
+  return chooseLogIndexes(byId("cluster-logs-scroller"), logs, range);
 }
 
 function createLogRow({ server }, log, state, { indexes, totals, progress }) {
@@ -138,12 +138,11 @@ function drawClusterLogs(states, time) {
   const progress = serverLanes.map(({ server }) =>
     lastItemBy(progressByLink.get(`${states[leader]?.term} ${leader} ${server}`) ?? [], time),
   );
-  // A failure report has less room, and `make play` should not scroll on each click.
+  // In a run that has not failed, the table returns to the latest entries when the time moves on.
+  const focusIndex = ((data.failed || isClockAtSelection()) && selectedLogIndex()) || Infinity;
   const isDetailed = document.body.classList.contains("details-open");
-  const focusIndex =
-    ((data.failed || isDetailed) && selected && relevantLogIndex(selected)) || Infinity;
   const totals = isDetailed ? ["last", "commit", "applied"] : ["commit"];
-  const indexes = chooseLogIndexes(logs, focusIndex, totals.length);
+  const indexes = chooseClusterLogIndexes(logs, focusIndex, totals.length);
   const hasUnknowns =
     states.some((state) => state.isVoteUnknown) || logs.some((log) => log.isCommitUncertain);
   const roles = states.map((state) => state.role);
@@ -155,10 +154,8 @@ function drawClusterLogs(states, time) {
   const isHidden = ({ server }) =>
     data.failed && logs[server].entries.length === 0 && !logs[server].mayHaveMore;
   const shownLanes = serverLanes.filter((lane) => !isHidden(lane));
-  const cells = ["log", ...indexes, ...totals].map((text) =>
-    createElement("span", text, "heading"),
-  );
-  if (indexes.includes(focusIndex)) cells[1 + focusIndex - indexes[0]].classList.add("focused");
+  const cells = ["log", ...totals].map((text) => createElement("span", text, "heading"));
+  cells.splice(1, 0, ...createIndexHeadings("span", indexes, focusIndex));
   for (const lane of shownLanes) {
     const columns = { indexes, totals, progress: progress[lane.server] };
     cells.push(...createLogRow(lane, logs[lane.server], states[lane.server], columns));

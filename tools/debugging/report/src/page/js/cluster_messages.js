@@ -78,6 +78,9 @@ function createMessageButton(flight, handlePress) {
 // something else.
 function drawMessages(time, handlePress) {
   const flights = flightsBetween(time, time);
+  // The selected message is also shown at the instant at which it arrives.
+  const selectedFlight = selected?.kind === "message" && flightOf(selected.key);
+  if (selectedFlight?.end === time) flights.push(selectedFlight);
   const keys = new Set(flights.map((flight) => flight.key));
   for (const [key, { button }] of messageButtons) {
     if (keys.has(key)) continue;

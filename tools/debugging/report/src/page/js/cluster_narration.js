@@ -162,17 +162,12 @@ function narrationKind({ item, flight, commit, snapshot }) {
   return isRejection ? "rejection" : "message";
 }
 
-function narrateEvents(events, time) {
+function narrateEvents(events) {
   const kinds = new Set(events.map(narrationKind));
   const kind = NARRATION_ORDER.find((candidate) => kinds.has(candidate));
   const chosen = events.filter((event) => narrationKind(event) === kind);
   const [{ flight, commit }] = chosen;
-  if (flight)
-    return narrateFlights([
-      flight,
-      ...chosen.map((event) => event.flight),
-      ...flightsBetween(time, time),
-    ]);
+  if (flight) return narrateFlights(chosen.map((event) => event.flight));
   if (!commit) return narrateItems(chosen);
   const last = chosen.filter((event) => event.commit.server === commit.server).pop().commit;
   return `server ${commit.server} commits ${nameEntries(commit.from, last.to)}`;
@@ -203,13 +198,13 @@ function isStillTrue({ item }, time) {
   return item.kind === "up" ? current?.kind !== "down" : current === item;
 }
 
-// Describes the selected message if it is in flight, or else the most recent events up to `time`.
+// Describes the selected message at its moment, or else the most recent events up to `time`.
 function narrate(stops, states, time) {
   const isRecent = (event) =>
     isPlaying || LASTING_NARRATION_KINDS.has(narrationKind(event))
       ? time - event.t <= PLAYING_NARRATION_MICROS
       : time - event.t <= PAUSED_NARRATION_FLIGHTS * typicalFlightMicros;
-  const flight = selected?.kind === "message" && flightOf(selected.key);
+  const flight = isClockAtSelection() && selected.kind === "message" && flightOf(selected.key);
   const stop = stops[lowerBound(stops, time + 1e-3, ({ events }) => events[0].t) - 1];
   const isShown = (event) => event.t < time + 1e-3 && isRecent(event) && isStillTrue(event, time);
   const events = stop?.events.filter(isShown) ?? [];
@@ -221,7 +216,7 @@ function narrate(stops, states, time) {
   const snapshots = events.flatMap((event) => event.snapshot ?? []);
   const others = events.filter((event) => !event.snapshot);
   const texts = [];
-  if (others.length > 0) texts.push(narrateEvents(others, time));
+  if (others.length > 0) texts.push(narrateEvents(others));
   if (snapshots.length > 0) texts.push(narrateSnapshots(snapshots));
   return texts.map(toSentence).join(" ");
 }

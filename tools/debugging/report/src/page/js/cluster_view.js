@@ -77,23 +77,25 @@ function selectServer(server) {
   if (isClusterOpen) showClusterAt(clusterTime);
 }
 
-// Returns the time at which an item is best seen. For a message, that is during its flight. For a
-// call, it is the return, when the call has taken effect.
-function clusterTimeFor(item) {
-  // An event inside a server has no item of its own, and the nearest message has another time.
-  const cause = data.story[data.cause];
-  if (cause?.place.kind === "message" && item === failureCauseItem()) return cause.t;
+// Returns the time of an item's moment, or else the time at which it is best seen. For a message,
+// that is during its flight. For a call, it is the return, when the call has taken effect.
+function clusterTimeFor(item, moment = defaultMoment(item)) {
+  if (moment.t !== undefined) return moment.t;
   const flight = item.kind === "message" && flightOf(item.key);
   if (flight) return Math.min(flightViewTime(flight), flight.start + MAX_VIEW_DELAY_MICROS);
   return isCall(item) && !item.pending ? item.end : item.t;
 }
+
+const isClockAt = (time) => Math.min(time, testEnd) === clusterTime;
+
+const isClockAtSelection = () => selected && isClockAt(clusterTimeFor(selected, selectedMoment));
 
 // Switches to the cluster view, at `time` or else at the selected item.
 function openClusterView(time) {
   if (!playbackStops) prepareClusterView();
   isClusterOpen = true;
   document.body.classList.add("cluster-open");
-  showClusterAt(time ?? pinnedLogTime ?? (selected ? clusterTimeFor(selected) : 0));
+  showClusterAt(time ?? pinnedLogTime ?? (selected ? clusterTimeFor(selected, selectedMoment) : 0));
 }
 
 // Switches to the timeline, and brings the cluster view's instant into view.
@@ -111,12 +113,15 @@ const bandShownFor = (lane) => lastItemBy(lane.bands, clusterTime);
 function showClusterAt(time) {
   clusterTime = Math.min(Math.max(time, 0), testEnd);
   const states = serverLanes.map((lane) => serverStateAt(lane, clusterTime));
+  const isPicked = selectedMoment.t === clusterTime && !data.story.includes(selectedMoment);
+  document.body.classList.toggle("message-picked", isPicked && selected.kind === "message");
   drawClusterLogs(states, clusterTime);
   drawStage(states, clusterTime, pickMessage);
   byId("scrubber-input").value = clusterTime;
   byId("cluster-time").textContent = `${toSecondsText(clusterTime, 4)} s`;
   const failure = describeShownFailure();
-  const caption = promptText ?? failure ?? narrate(playbackStops, states, clusterTime);
+  const caption =
+    promptText ?? failure ?? describeShownEvent() ?? narrate(playbackStops, states, clusterTime);
   byId("cluster-caption").classList.toggle("error", caption === failure);
   byId("cluster-caption").classList.toggle("prompt", caption === promptText);
   setText(byId("cluster-caption"), caption);
@@ -124,11 +129,19 @@ function showClusterAt(time) {
   clusterSection.dispatchEvent(new Event("moved"));
 }
 
-// Describes the failure's decisive event, if it is on the screen. The header has the diagnosis.
+// Describes the selected event of the history, if it is on the screen.
+function describeShownEvent() {
+  const { t, what } = selectedMoment;
+  return what && isClockAt(t) ? `${capitalize(what)}.` : undefined;
+}
+
+// Describes the failure's decisive event, if it is on the screen and the user has not selected
+// something else at the same time. The header has the diagnosis.
 function describeShownFailure() {
   const cause = failureCauseItem();
   const item = cause ?? failureItem;
-  if (!item || Math.min(clusterTimeFor(item), testEnd) !== clusterTime) return undefined;
+  if (!item || !isClockAt(clusterTimeFor(item))) return undefined;
+  if (selected !== item && isClockAtSelection()) return undefined;
   if (!cause) return `✗ ${item.kind === "failure" ? item.what : itemHeading(item)}`;
   if (typeof data.cause === "number") return `✗ ${capitalize(data.story[data.cause].what)}.`;
   const { lane, index } = failureItem;
@@ -142,13 +155,13 @@ function seekCluster(time) {
 }
 
 function pickServer(server, button) {
-  selectItem(bandShownFor(serverLanes[server]));
+  selectItem(bandShownFor(serverLanes[server]), { t: clusterTime });
   selectServer(server);
   clusterSection.dispatchEvent(new CustomEvent("picked", { detail: { server, button } }));
 }
 
 function pickMessage(message, button) {
-  selectItem(message);
+  selectItem(message, { t: clusterTime });
   selectServer(null);
   clusterSection.dispatchEvent(new CustomEvent("picked", { detail: { message, button } }));
 }
@@ -230,8 +243,6 @@ const CLUSTER_KEYS = {
 };
 
 function handleClusterKeyDown(event) {
-  if (event.ctrlKey || event.metaKey || event.altKey) return;
-  if (event.target.matches("input:not([type=range]), select, textarea")) return;
   // The space bar presses the button that has the focus.
   if (event.key === " " && event.target.matches("button, summary")) return;
   const runCommand = isClusterOpen ? CLUSTER_KEYS[event.key] : event.key === "v" && openClusterView;
@@ -256,12 +267,14 @@ function installClusterView() {
   for (const [id, handleClick] of Object.entries(buttons))
     byId(id).addEventListener("click", handleClick);
   byId("scrubber-input").addEventListener("input", (event) => seekCluster(+event.target.value));
-  window.addEventListener("keydown", handleClusterKeyDown);
+  byId("cluster-logs-scroller").addEventListener("scroll", () => showClusterAt(clusterTime));
+  listenForShortcuts(handleClusterKeyDown);
   // A clicked control gives up the focus, so that the space bar plays instead of pressing it again.
   window.addEventListener("click", ({ detail: clickCount, target }) => {
     if (isClusterOpen && clickCount > 0) target.closest("button")?.blur();
   });
   byId("cluster-speed").addEventListener("change", ({ target }) => target.blur());
+  byId("scrubber-input").addEventListener("pointerup", ({ target }) => target.blur());
   // A printout shows the timeline, because it covers more than one instant.
   window.addEventListener("beforeprint", () => {
     if (!isClusterOpen) return;

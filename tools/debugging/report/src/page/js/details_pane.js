@@ -49,9 +49,10 @@ function showDetails(item) {
     ...failureLinks(item),
   );
 
+  byId("payloads").replaceChildren(...(item.kind === "message" ? payloadSections(item.rpc) : []));
   const sections = [];
   if (item.kind === "message") {
-    sections.push(...payloadSections(item.rpc), causalityTable(item));
+    sections.push(causalityTable(item));
     if (item.lane.kind === "server" && item.receiverLane.kind === "server") {
       sections.push(
         ...mentionedClientsTable(Object.values(rpcs.payloads(item.rpc)).join(" "), item.t),
@@ -169,18 +170,19 @@ function payloadSections(rpc) {
   return elements;
 }
 
-// Creates a table from rows of the form { cells, item }. A click on a row selects its item.
+// Creates a table from rows of the form { cells, item, t }. A click on a row selects its item, at
+// the time `t` if the row shows one.
 function createItemTable(caption, headings, rows, className) {
   const table = createElement("table", undefined, className);
   table.append(createElement("caption", caption));
   const headingRow = table.createTHead().insertRow();
   for (const heading of headings) headingRow.append(createElement("th", heading));
   const body = table.createTBody();
-  for (const { cells, item } of rows) {
+  for (const { cells, item, t } of rows) {
     const row = body.insertRow();
     for (const cell of cells) row.append(createElement("td", cell));
     if (item === selected) row.className = "selected";
-    row.addEventListener("click", () => revealItem(item));
+    row.addEventListener("click", () => revealItem(item, { moment: { t } }));
   }
   return table;
 }
@@ -220,6 +222,7 @@ function operationRpcsTable(operationRpcs) {
         group.length > 1 ? `${group.length} times: ${result}` : result,
       ],
       item: messageItem(rpcs.hasReply(first) ? replyKey(first) : requestKey(first)),
+      t: rpcs.sent[first],
     };
   });
   const suffix = rpcsByResult.size > rows.length ? " (only the last ones are listed)" : "";
@@ -232,6 +235,7 @@ function orderTailTable(counterexample) {
   const rows = counterexample.order.slice(-ORDER_TAIL_LENGTH).map((item) => ({
     cells: [`${item.orderPosition}.`, formatTime(item.t), itemHeading(item)],
     item,
+    t: item.t,
   }));
   return createItemTable(
     "The end of the order that explains the results",
@@ -273,7 +277,7 @@ function nearbyEventsTable(item) {
     let text = event.what;
     if (event.kind === "failure") text = "✗ the failure";
     else if (event.topic) text = `${event.topic}: ${event.what}`;
-    return { cells: [formatTime(event.t), event.lane.name, text], item: event };
+    return { cells: [formatTime(event.t), event.lane.name, text], item: event, t: event.t };
   });
 
   const margin = formatDuration(NEARBY_WINDOW_MICROS);
@@ -301,9 +305,8 @@ function debuggerCommandSection({ lane, t }) {
 function failureLinks(item) {
   const cause = failureCauseItem();
   const event = data.story[data.cause];
-  if (!event || !cause || cause === failureItem) return [];
-  if (item !== cause && item !== failureItem) return [];
-  if (item === failureItem) {
+  if (!event || !cause || (item !== cause && item !== failureItem)) return [];
+  if (item !== cause) {
     const label = data.rule ? "A rule was broken" : "The hang may have begun";
     const text = `${label} at ${formatTime(event.t)}: ${event.what}`;
     return [createLinkButton(cause, text, { zoomIn: true })];
@@ -311,6 +314,7 @@ function failureLinks(item) {
   const finding = data.rule
     ? `✗ A rule was broken here: ${event.what}.\nThe rule: ${data.rule}.`
     : `✗ The hang may have begun here: ${event.what}.`;
+  if (item === failureItem) return [createElement("p", finding, "error")];
   const delay = failureItem.end - event.t;
   const link =
     delay >= 0

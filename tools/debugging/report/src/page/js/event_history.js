@@ -115,12 +115,11 @@ function findEventItem({ t: time, place }) {
   return item || nearestItem(lane, time);
 }
 
-// Highlights the line that was clicked or, without an argument, the first line for the selected
-// item.
-function highlightCurrentEvent(clickedIndex) {
-  const currentIndex =
-    clickedIndex ??
-    data.story.findIndex((_, index) => selected && itemForEvent(index) === selected);
+// Highlights a line, by default that of the selected moment, or else the first line for the
+// selected item.
+function highlightCurrentEvent(currentIndex = data.story.indexOf(selectedMoment)) {
+  if (currentIndex < 0)
+    currentIndex = data.story.findIndex((_, index) => selected && itemForEvent(index) === selected);
   eventButtons().forEach((button, index) => {
     button.ariaCurrent = index === currentIndex ? "true" : null;
     if (index === currentIndex) scrollListTo(button);
@@ -143,6 +142,7 @@ function revealEvent(index) {
     const isFullyVisible = start >= view.from && end <= view.to;
     revealItem(item, {
       zoomIn: !isFullyVisible || isFullyZoomedOut() || isTooSmallToSee(item, 1 / 12),
+      moment: data.story[index],
     });
   }
   highlightCurrentEvent(index);

@@ -47,10 +47,18 @@ const TOOLBAR_BUTTONS = {
   "next-match": () => revealAdjacentMatch(1),
 };
 
+// Calls `handleKey` for each key press that may be a shortcut. The keys in a field belong to that
+// field, and those with a modifier to the browser. Shift may only serve to type a character.
+function listenForShortcuts(handleKey) {
+  window.addEventListener("keydown", (event) => {
+    const isShifted = event.shiftKey && !/^\S$/.test(event.key);
+    if (event.ctrlKey || event.metaKey || event.altKey || isShifted) return;
+    if (!event.target.matches("input, select, textarea")) handleKey(event);
+  });
+}
+
 function handleKeyDown(event) {
-  if (event.ctrlKey || event.metaKey || event.altKey) return;
-  const isGlobalKey = GLOBAL_KEYS.includes(event.key) && !event.target.matches("input, select");
-  if (event.target !== timeline && !isGlobalKey) return;
+  if (event.target !== timeline && !GLOBAL_KEYS.includes(event.key)) return;
   const runCommand = COMMAND_KEYS[event.key];
   const findTarget = NAVIGATION_KEYS[event.key];
   if (!runCommand && !findTarget) return;
@@ -152,7 +160,7 @@ function installEventListeners() {
   canvas.addEventListener("pointerup", handlePointerUp);
   canvas.addEventListener("pointerleave", hideTooltip);
   canvas.addEventListener("wheel", handleWheel, { passive: false });
-  window.addEventListener("keydown", handleKeyDown);
+  listenForShortcuts(handleKeyDown);
   window.addEventListener("hashchange", revealLinkedItem);
 
   for (const [id, handleClick] of Object.entries(TOOLBAR_BUTTONS))
@@ -174,6 +182,7 @@ function installEventListeners() {
 
   new ResizeObserver(resizeCanvas).observe(timeline);
   window.addEventListener("resize", showLogTable);
+  byId("logs-scroller").addEventListener("scroll", showLogTable);
   window.addEventListener("resize", () => highlightCurrentEvent());
   window.addEventListener("beforeprint", () => setPrintMode(true));
   window.addEventListener("afterprint", () => setPrintMode(false));

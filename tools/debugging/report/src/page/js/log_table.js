@@ -9,6 +9,9 @@ const MAX_ENTRY_CHARS = 14;
 // The width of a character in the table, in pixels.
 const LOG_CHAR_WIDTH = 8.5;
 
+// Scrolling by this many pixels moves a table of logs by one entry.
+const SCROLL_PIXELS_PER_ENTRY = 50;
+
 // Decodes an element of `data.logs`. See `LogChange` in log_replay.rs.
 function decodeLogChange(change) {
   const [
@@ -76,15 +79,17 @@ function pinLogTime(time) {
 function displayedLogTime() {
   if (pinnedLogTime !== null) return pinnedLogTime;
   if (!selected) return testEnd;
+  if (selectedMoment.t !== undefined) return selectedMoment.t;
   return isCall(selected) && !selected.pending ? selected.end : selected.t;
 }
 
-// Returns the log index that an item concerns, or 0 if there is none. The index from the item's
-// line in the event history takes precedence.
-function relevantLogIndex(item) {
-  const event = data.story.find(({ index }, position) => index && itemForEvent(position) === item);
-  if (event) return event.index;
-  return (item.kind === "message" ? rpcs.payloads(item.rpc).index : item.index) || 0;
+// Returns the log index that the selected item concerns, or 0 if there is none. The index from the
+// item's line in the event history takes precedence.
+function selectedLogIndex() {
+  if (!selected) return 0;
+  const isOwnLine = ({ index }, position) => index && itemForEvent(position) === selected;
+  const { index } = selected.kind === "message" ? rpcs.payloads(selected.rpc) : selected;
+  return selectedMoment.index || data.story.find(isOwnLine)?.index || index || 0;
 }
 
 // Returns whether a server may have replaced an entry with a snapshot of unknown extent.
@@ -116,6 +121,50 @@ function summarizeLogIndex(index, logs) {
   return `Index ${index}: ${clauses.join("; ")}.`;
 }
 
+// Returns the first index at which one log is known to have another term than another log, or to
+// have ended. Returns Infinity if there is none. Empty logs do not count.
+function findDivergence(logs) {
+  const termAt = ({ entries, snapshotIndex, mayHaveMore }, index) => {
+    if (index <= snapshotIndex || entries.length === 0) return null;
+    if (index > entries.length) return mayHaveMore ? null : "ended";
+    return data.entries[entries[index - 1]][0];
+  };
+  const longestLog = Math.max(...logs.map((log) => log.entries.length));
+  for (let index = 1; index <= longestLog; index++) {
+    const terms = logs.map((log) => termAt(log, index)).filter((term) => term !== null);
+    if (terms.some((term) => term !== terms[0])) return index;
+  }
+  return Infinity;
+}
+
+// Returns the indexes for a table of logs that has room for `columns` of those up to `lastIndex`.
+// They are around `centerIndex`, until the user scrolls. If the logs diverge further left, the
+// first column shows that index, provided that the reader is looking for something.
+function chooseLogIndexes(scroller, logs, { columns, lastIndex, centerIndex }) {
+  const hiddenCount = Math.max(0, lastIndex - columns);
+  scroller.style.setProperty("--hidden-width", `${hiddenCount * SCROLL_PIXELS_PER_ENTRY}px`);
+  const skipped = Math.max(0, Math.min(hiddenCount, centerIndex - 1 - (columns >> 1)));
+  if (scroller.followed?.skipped !== skipped || scroller.followed.moment !== selectedMoment) {
+    scroller.followed = { skipped, moment: selectedMoment };
+    scroller.scrollLeft = skipped * SCROLL_PIXELS_PER_ENTRY;
+  }
+  const firstIndex = 1 + Math.round(scroller.scrollLeft / SCROLL_PIXELS_PER_ENTRY);
+  const indexes = Array.from({ length: columns }, (_, column) => firstIndex + column);
+  if (columns > 1 && (data.failed || centerIndex === selectedLogIndex()))
+    indexes[0] = Math.min(firstIndex, findDivergence(logs));
+  return indexes;
+}
+
+// Returns the heading of each of these indexes.
+function createIndexHeadings(tag, indexes, focusIndex) {
+  return indexes.map((index, column) => {
+    const heading = createElement(tag, index, "heading");
+    heading.classList.toggle("focused", index === focusIndex);
+    heading.classList.toggle("before-gap", indexes[column + 1] > index + 1);
+    return heading;
+  });
+}
+
 // Chooses as many log indexes around `centerIndex` as fit, and the width of their columns.
 function chooseLogColumns(logs, centerIndex) {
   const nearbyEntries = logs.flatMap((log) =>
@@ -125,14 +174,9 @@ function chooseLogColumns(logs, centerIndex) {
   const columnChars = Math.min(MAX_ENTRY_CHARS, Math.max(MIN_ENTRY_CHARS, longestEntry));
   const columnPixels = columnChars * LOG_CHAR_WIDTH + 9;
   const maxColumns = Math.max(1, Math.floor((byId("logs").clientWidth - 170) / columnPixels));
-
-  const longestLog = Math.max(...logs.map((log) => log.entries.length));
-  const firstIndex = Math.max(
-    1,
-    Math.min(centerIndex - Math.floor(maxColumns / 2), longestLog - maxColumns + 1),
-  );
-  const lastIndex = Math.min(longestLog, firstIndex + maxColumns - 1);
-  return { firstIndex, lastIndex, columnChars };
+  const lastIndex = Math.max(...logs.map((log) => log.entries.length));
+  const range = { columns: Math.min(maxColumns, lastIndex), lastIndex, centerIndex };
+  return { indexes: chooseLogIndexes(byId("logs-scroller"), logs, range), columnChars };
 }
 
 function showLogTable() {
@@ -141,9 +185,9 @@ function showLogTable() {
   if (section.hidden || isClusterOpen) return;
   const time = displayedLogTime();
   const logs = logsAtTime(time);
-  const focusIndex = selected ? relevantLogIndex(selected) : 0;
+  const focusIndex = selectedLogIndex();
   const centerIndex = focusIndex || Math.max(...logs.map((log) => log.commitIndex));
-  const { firstIndex, lastIndex, columnChars } = chooseLogColumns(logs, centerIndex);
+  const { indexes, columnChars } = chooseLogColumns(logs, centerIndex);
 
   byId("logs-time").textContent = `Inferred logs at ${formatTime(time)}`;
   byId("logs-summary").textContent = focusIndex ? summarizeLogIndex(focusIndex, logs) : "";
@@ -158,24 +202,15 @@ function showLogTable() {
   table.style.setProperty("--column-chars", columnChars);
   const headingRow = table.insertRow();
   headingRow.append(createElement("th"));
-  for (let index = firstIndex; index <= lastIndex; index++) {
-    headingRow.append(createElement("th", index, index === focusIndex ? "focused" : ""));
-  }
-  headingRow.append(createElement("th"));
-  for (const lane of serverLanes) {
-    fillLogRow(table.insertRow(), lane, logs[lane.server], {
-      firstIndex,
-      lastIndex,
-      focusIndex,
-      time,
-    });
-  }
+  headingRow.append(...createIndexHeadings("th", indexes, focusIndex), createElement("th"));
+  for (const lane of serverLanes)
+    fillLogRow(table.insertRow(), lane, logs[lane.server], { indexes, focusIndex, time });
   section.querySelector("table").replaceWith(table);
 }
 
-function fillLogRow(row, lane, log, { firstIndex, lastIndex, focusIndex, time }) {
+function fillLogRow(row, lane, log, { indexes, focusIndex, time }) {
   row.append(createElement("th", lane.name));
-  for (let index = firstIndex; index <= lastIndex; index++) {
+  for (const index of indexes) {
     if (log.mayHaveMore && index > log.entries.length) break;
     const cell = row.insertCell();
     if (index === focusIndex && selected.lane === lane) cell.className = "focused";
@@ -183,12 +218,12 @@ function fillLogRow(row, lane, log, { firstIndex, lastIndex, focusIndex, time })
     fillEntryCell(cell, lane, log, index);
     cell.addEventListener("click", () => revealItem(findEntryOrigin(lane, index, time)));
   }
-  if (log.entries.length > lastIndex) {
+  if (log.entries.length > Math.max(...indexes, 0)) {
     row.append(createElement("th", `to ${log.entries.length}`));
   } else if (log.mayHaveMore) {
     // One cell spans the rest of the row.
     const cell = createElement("td", "unknown", "unknown");
-    cell.colSpan = 1 + lastIndex - Math.max(log.entries.length, firstIndex - 1);
+    cell.colSpan = 1 + indexes.filter((index) => index > log.entries.length).length;
     row.append(cell);
   } else {
     row.append(createElement("th"));

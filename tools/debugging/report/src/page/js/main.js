@@ -28,16 +28,17 @@ function fillHeader() {
   byId("result").textContent = data.failed
     ? `✗ FAILED after ${toSecondsText(testEnd, 1)} s`
     : "✓ passed";
-  const otherLines = (data.restOfMessage ?? data.message).split("\n");
-  const diagnosis = diagnosisLines();
-  const lines = [...diagnosis, ...sortMessageLines(otherLines)];
-  const visibleLines = Math.max(COLLAPSED_MESSAGE_LINES, diagnosis.length);
+  // As in the terminal, the test's own message comes first, and the diagnosis follows.
+  const [headline, ...otherLines] = (data.restOfMessage ?? data.message).split("\n");
+  const mainLines = [headline, ...diagnosisLines()];
+  const lines = [...mainLines, ...sortMessageLines(otherLines)];
+  const visibleLines = Math.max(COLLAPSED_MESSAGE_LINES, mainLines.length);
   const header = document.querySelector("header");
   header.style.setProperty("--lines", Math.min(visibleLines, lines.length));
-  header.classList.toggle("diagnosed", diagnosis.length >= COLLAPSED_MESSAGE_LINES);
-  const diagnosisText = diagnosis.join("\n");
-  const otherText = lines.join("\n").slice(diagnosisText.length);
-  byId("message").replaceChildren(diagnosisText, createElement("span", otherText, "other-lines"));
+  header.classList.toggle("diagnosed", mainLines.length >= COLLAPSED_MESSAGE_LINES);
+  const mainText = mainLines.join("\n");
+  const otherText = lines.join("\n").slice(mainText.length);
+  byId("message").replaceChildren(mainText, createElement("span", otherText, "other-lines"));
   byId("expand-message").hidden = lines.length <= visibleLines;
   byId("expand-message").textContent = `all ${lines.length} lines`;
 }
@@ -90,7 +91,7 @@ function loadRun(source) {
   loadData(source);
   resetMessageItems();
   forgetReplayedLogs();
-  clearSelection();
+  clearSelection({ keepsLink: true });
   fillHeader();
   fillRemarks();
   showEventHistory();
@@ -99,15 +100,14 @@ function loadRun(source) {
 }
 
 // Shows the run from another report's document. Keeps the time, the zoom level and the playback,
-// and also the selected message if the new run has it.
+// and also the selected item if the new run has it.
 function replaceRun(source) {
   const showedWholeTest = isFullyZoomedOut();
-  const { key, t, lane } = selected ?? {};
   loadRun(source);
   if (showedWholeTest) showWholeTest();
   else showTimeRange(view.from, view.to);
-  const message = rpcs.sendTime(key) === t && messageItem(key);
-  if (message && message.lane.name === lane.name) selectItem(message);
+  const { item, moment } = findLinkedSelection();
+  selectItem(item, moment);
   reloadClusterView();
   showLogTable();
   resizeCanvas();
@@ -115,8 +115,8 @@ function replaceRun(source) {
 
 function showInitialView() {
   showWholeTest();
-  clearSelection();
   if (!revealLinkedItem() && data.failed) revealFailure();
+  if (selected?.lane.bands.includes(selected)) selectServer(selected.lane.server);
   if (!data.failed || !hasClusterView()) return;
   openClusterView();
   // The event history has less room now, so scroll to the current event again.
@@ -164,6 +164,8 @@ window.report = {
   drawnArrows: () => frame.arrows,
   uncoveredRange: () => frame.uncoveredRange,
   selectedItem: () => selected,
+  selectedMoment: () => selectedMoment,
+  listenForShortcuts,
   cluster: {
     open: openClusterView,
     close: closeClusterView,

@@ -6,40 +6,53 @@ const PENDING_OPERATION_VIEW_MICROS = 400000;
 
 let selected = null;
 
+// An item can last a while, so a selection also has a moment. That is an event of the history,
+// { t } for another time that the user chose, or {} for the time at which the item is best seen.
+let selectedMoment = {};
+
 // The RPCs of the selected message or operation.
 let selectedRpcs = [];
 
 // Selects an item without moving the view. Does nothing if `item` is undefined.
-function selectItem(item) {
+function selectItem(item, moment = defaultMoment(item)) {
   if (!item) return;
   selected = item;
+  selectedMoment = moment;
   if (item.kind === "message") selectedRpcs = [item.rpc];
   else if (item.kind === "operation") selectedRpcs = item.rpcs.slice(-MAX_TABLE_ROWS);
   else selectedRpcs = [];
   showDetails(item);
   highlightCurrentEvent();
   showLogTable();
-  // Make the page's URL a link to this item.
-  const fragment = new URLSearchParams({ t: toSecondsText(item.t, 6), in: item.lane.name });
-  history.replaceState(history.state, "", `#${fragment}`);
+  linkToSelection();
   requestRedraw();
 }
 
-function clearSelection() {
+// Returns the moment of an item that the user selects without choosing one.
+function defaultMoment(item) {
+  const cause = data.story[data.cause];
+  return cause && item === itemForEvent(data.cause) ? cause : {};
+}
+
+// With `keepsLink`, the URL goes on naming the item, so that another run can select it again.
+function clearSelection({ keepsLink = false } = {}) {
   selected = null;
+  selectedMoment = {};
   selectedRpcs = [];
   const hint = "Nothing is selected. Click an item to see its details.";
   byId("details-summary").replaceChildren(createElement("p", hint));
   byId("details-sections").replaceChildren();
+  byId("payloads").replaceChildren();
+  if (!keepsLink) history.replaceState(history.state, "", location.href.split("#")[0]);
   requestRedraw();
 }
 
 // Selects an item, and moves the view if the item is not visible. With `zoomIn`, always zooms to
 // the item. Does nothing if `item` is undefined.
-function revealItem(item, { zoomIn = false } = {}) {
+function revealItem(item, { zoomIn = false, moment } = {}) {
   if (!item) return;
-  selectItem(item);
-  if (isClusterOpen) seekCluster(clusterTimeFor(item));
+  selectItem(item, moment);
+  if (isClusterOpen) seekCluster(clusterTimeFor(item, selectedMoment));
   // Scroll to the item's own lane last, so that it wins if the related lane does not fit too.
   if (item.answer !== undefined) scrollToLane(endpointLanes[rpcs.to[item.answer]]);
   if (item.receiverLane) scrollToLane(item.receiverLane);
@@ -48,15 +61,44 @@ function revealItem(item, { zoomIn = false } = {}) {
   else if (!isInView(item)) centerViewOn(item.t);
 }
 
-// Reveals the item that the URL's fragment names by its time in seconds (`t`) and, optionally, its
-// lane (`in`). Returns false if the fragment has no valid time.
+// Returns the items and the messages that start on a lane at exactly `time`.
+function itemsStartingAt(lane, time) {
+  const messages = rpcs.messagesSentBetween(lane.endpoint, time, time).map(messageItem);
+  return [...lane.items, ...messages].filter((item) => item?.lane === lane && item.t === time);
+}
+
+// Makes the page's URL a link to the selection. Its fragment has the item's time in seconds (`t`),
+// its lane (`in`), and its position among the items that share both (`n`). The moment is a line of
+// the history (`event`), or a time in microseconds (`at`).
+function linkToSelection() {
+  const { t, lane } = selected;
+  const n = itemsStartingAt(lane, t).indexOf(selected);
+  const fragment = new URLSearchParams({ t: toSecondsText(t, 6), in: lane.name, n });
+  const event = data.story.indexOf(selectedMoment);
+  if (event >= 0) fragment.set("event", event);
+  else if (selectedMoment.t !== undefined) fragment.set("at", selectedMoment.t);
+  history.replaceState(history.state, "", `#${fragment}`);
+}
+
+// Returns the { item, moment } that the URL's fragment names, as far as this run has them. A link
+// that has only a time, and perhaps a lane, names the nearest item.
+function findLinkedSelection() {
+  const link = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+  const time = Math.round(link.t * MICROS_PER_SECOND);
+  if (!(time >= 0)) return {};
+  const lane = laneNamed(link.in);
+  if (!link.n) return { item: lane ? itemAtTime(lane, time) : nearestItemOnAnyLane(time) };
+  const item = lane && itemsStartingAt(lane, time)[link.n];
+  const event = data.story[link.event];
+  if (event && itemForEvent(link.event) === item) return { item, moment: event };
+  return { item, moment: link.at >= 0 ? { t: Number(link.at) } : undefined };
+}
+
+// Reveals the item that the URL names, and returns whether there is one.
 function revealLinkedItem() {
-  const fragment = new URLSearchParams(location.hash.slice(1));
-  const time = Math.round(fragment.get("t") * MICROS_PER_SECOND);
-  if (!fragment.has("t") || Number.isNaN(time) || time < 0) return false;
-  const lane = laneNamed(fragment.get("in"));
-  revealItem(lane ? itemAtTime(lane, time) : nearestItemOnAnyLane(time), { zoomIn: true });
-  return true;
+  const { item, moment } = findLinkedSelection();
+  revealItem(item, { zoomIn: true, moment });
+  return Boolean(item);
 }
 
 // Returns the lane's item or message at exactly `time`, or else its nearest item.
