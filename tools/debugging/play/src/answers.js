@@ -3,7 +3,7 @@
 "use strict";
 
 /* global run, report, byId, stepTime, cursorTime, fetchRun, showVerdict, MICROS_PER_SECOND */
-/* exported requestAnswers, answersVerdict */
+/* exported requestAnswers, failedAnswers */
 
 // A replay starts this long after the cursor has moved, so that a series of moves needs only one.
 const ANSWER_DELAY_MILLIS = 300;
@@ -15,6 +15,7 @@ const FINAL_ANSWER_DELAY_MICROS = 1500000;
  * @typedef {object} Answers
  * @property {string} text
  * @property {string} [verdict] What went wrong in the replay, if anything did.
+ * @property {string[]} [remarks] The remarks of a replay that went wrong, with its commands.
  */
 
 // The replays of the run on the screen, by time. `answeredRun` identifies that run and its code.
@@ -30,11 +31,9 @@ const identifyRun = () => JSON.stringify([run.seed, run.steps, run.build]);
 const operationsIn = (steps) =>
   steps.map((step) => step.split(" ")).filter(([, verb]) => /^(put|append|get)$/.test(verb));
 
-const firstFailedAnswers = () => [...answersByTime.values()].find(({ verdict }) => verdict);
-
-// Returns the verdict of a replay that failed, or undefined if none did.
-const answersVerdict = () =>
-  answeredRun === identifyRun() ? firstFailedAnswers()?.verdict : undefined;
+// Returns the answers of the first replay that failed, or undefined if none did.
+const failedAnswers = () =>
+  [...answersByTime.values()].find(({ verdict }) => verdict && answeredRun === identifyRun());
 
 // Returns the number of a client that no step uses, and so none has disconnected.
 /** @param {string[]} steps */
@@ -52,13 +51,15 @@ async function askService(time) {
   const keys = [...new Set(operationsIn(steps).map(([, , , key]) => key))];
   if (keys.length === 0) return { text: "" };
   const client = unusedClient(steps);
-  const seconds = time / MICROS_PER_SECOND;
+  const seconds = Math.min(time / MICROS_PER_SECOND, run.maxStepSeconds);
   const expected = report.cluster.expectedValues(time);
   const gets = keys.map((key) => `${seconds} get ${client} ${key}`);
   const { source } = await fetchRun({ seed: run.seed, steps: [...steps, ...gets] }, time);
   const data = /** @type {HTMLElement} */ (source.getElementById("data"));
-  /** @type {{ lanes: any[], findings: { refused: number[] }[], failed: boolean }} */
-  const { lanes, findings, failed } = JSON.parse(data.textContent ?? "");
+  /**
+   * @type {{ lanes: any[], findings: { refused: number[] }[], failed: boolean, remarks: string[] }}
+   */
+  const { lanes, findings, failed, remarks } = JSON.parse(data.textContent ?? "");
   /** @type {any[]} */
   const items = lanes.find((lane) => lane.name === `client ${client}`)?.items ?? [];
   const returned = items.filter((item) => item.kind === "operation" && !item.pending);
@@ -75,10 +76,12 @@ async function askService(time) {
   };
   const values = keys.map(describeKey).join(", ");
   const text = `Your service, asked at ${seconds.toFixed(2)} s: ${values}`;
-  if (returned.some(isRefused)) return { text, verdict: "✗ a Get would return a wrong value" };
+  if (returned.some(isRefused))
+    return { text, remarks, verdict: "✗ a Get would return a wrong value" };
   if (!failed) return { text };
   return {
     text: `${text}. That replay failed. Add a get to see why.`,
+    remarks,
     verdict: "✗ a replay with a Get failed",
   };
 }
@@ -101,7 +104,7 @@ function requestAnswers() {
   line.hidden = !run.isExtensible || report.data.failed || operationsIn(run.steps).length === 0;
   if (line.hidden) return;
   const current = answersByTime.get(Math.ceil(cursorTime()));
-  const shown = current?.verdict ? current : (firstFailedAnswers() ?? current);
+  const shown = current?.verdict ? current : (failedAnswers() ?? current);
   line.textContent = shown?.text ?? "Your service has not been asked at this moment yet.";
   line.title = line.textContent;
   line.classList.toggle("error", Boolean(shown?.verdict));

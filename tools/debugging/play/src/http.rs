@@ -1,7 +1,7 @@
 //! A minimal web server that answers each authorized request with the page of a simulated run.
 
 use crate::request::{Resource, parse_target, read_authorized_target};
-use crate::session::Session;
+use crate::session::{RejectedStep, Session};
 use anyhow::{Error, Result};
 use std::io::Write;
 use std::net::{TcpListener, TcpStream};
@@ -59,6 +59,9 @@ fn handle_connection(
     };
     match session.render_page(&run) {
         Ok(page) => send_response(stream, "200 OK", HTML, &page),
+        Err(error) if error.is::<RejectedStep>() => {
+            send_error(stream, "400 Bad Request", &error, is_update)
+        }
         Err(error) => send_error(stream, "500 Internal Server Error", &error, is_update),
     }
 }

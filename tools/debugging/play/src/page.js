@@ -27,9 +27,12 @@ function showVerdict() {
   if (report.data.failed || (run.isLabTest && missedCount === 0)) return;
   const hasHadLeader = leaderBands().length > 0;
   let verdict = hasHadLeader ? "no violation" : "no leader";
-  if (answersVerdict()) {
-    verdict = answersVerdict();
+  const answers = failedAnswers();
+  if (answers) {
+    verdict = answers.verdict;
     byId("result").className = "error";
+    // Only the replay with the page's Gets has this verdict, so show its commands.
+    byId("remarks").textContent = answers.remarks.join("\n");
   } else if (missedCount > 0) {
     verdict = `inconclusive: ${missedCount} ${missedCount === 1 ? "step" : "steps"} missed`;
     byId("result").className = "inconclusive";
@@ -42,7 +45,7 @@ function showVerdict() {
 }
 
 function showControlsForRun() {
-  history.replaceState(history.state, "", toUrlQuery(run));
+  history.replaceState(history.state, "", toPageUrl(run));
   showVerdict();
   fillStepsPanel();
   fillStepBar();
@@ -107,8 +110,7 @@ const PLAY_KEYS = {
 };
 
 function handleKeyDown(event) {
-  if (event.ctrlKey || event.metaKey || event.altKey || event.repeat) return;
-  if (event.target.matches("input:not([type=range]), select, textarea")) return;
+  if (event.repeat) return;
   const runCommand = /^\d$/.test(event.key) ? chooseServerByKey : PLAY_KEYS[event.key];
   if (!runCommand) return;
   closeMenu();
@@ -161,7 +163,7 @@ function installEventListeners() {
   };
   for (const [id, handleClick] of Object.entries(buttons))
     byId(id).addEventListener("click", handleClick);
-  window.addEventListener("keydown", handleKeyDown);
+  report.listenForShortcuts(handleKeyDown);
   window.addEventListener("popstate", handleHistoryChange);
   window.addEventListener("pagehide", saveView);
   // The user may be returning from the editor, with the compiler's errors corrected.

@@ -15,9 +15,6 @@ const EXTENSION_MARGIN_MICROS = 1500000;
 // The cursor is the time on the screen. A fetched run has a `wait` step this long after it.
 const EXTENSION_SECONDS = 3;
 
-// The simulator stops a test after 120 s.
-const MAX_WAIT_SECONDS = 115;
-
 // How often the page asks whether the student's code has changed.
 const BUILD_POLL_MILLIS = 1000;
 
@@ -68,6 +65,9 @@ function toUrlQuery({ seed, steps, savedSteps = steps, exercise, stop }) {
   return `?seed=${seed}&steps=${encodedSteps}${place}`;
 }
 
+// Keeps the URL's fragment, which is the report's link to the selected item.
+const toPageUrl = (target) => toUrlQuery(target) + location.hash;
+
 // Returns the `steps` and the `savedSteps` of the report on the screen, which was asked to run
 // `givenSteps`.
 function readSteps(givenSteps) {
@@ -110,7 +110,7 @@ function hideNotice() {
 // Returns the document of a run that lasts well beyond `time`, and the run's settings.
 async function fetchRun({ seed, steps, savedSteps = steps }, time) {
   const seconds = Math.ceil(time / MICROS_PER_SECOND) + EXTENSION_SECONDS;
-  const wait = run.isExtensible ? [`${Math.min(seconds, MAX_WAIT_SECONDS)} wait`] : [];
+  const wait = run.isExtensible ? [`${Math.min(seconds, run.maxStepSeconds)} wait`] : [];
   let response;
   try {
     response = await fetch(`update${toUrlQuery({ seed, steps: [...savedSteps, ...wait] })}`);
@@ -148,7 +148,7 @@ async function showRun(target, options = {}) {
   if (error) {
     requested = run;
     failedRequest = error.canRetry ? [target, options] : null;
-    history.replaceState(history.state, "", toUrlQuery(run));
+    history.replaceState(history.state, "", toPageUrl(run));
     cluster.setEndless(false);
     // Bad steps do not keep the old run from going on.
     isAutoFetchOff = isExtension || error.canRetry !== false;
@@ -159,13 +159,14 @@ async function showRun(target, options = {}) {
   failedRequest = null;
   isAutoFetchOff = false;
   if (isNewEntry)
-    history.replaceState({ ...history.state, time: cursorTime() }, "", toUrlQuery(run));
+    history.replaceState({ ...history.state, time: cursorTime() }, "", toPageUrl(run));
+  const cursor = time ?? cursorTime();
   report.replaceRun(source);
   run = { ...target, ...settings, ...readSteps(settings.steps), seed: target.seed };
   requested = run;
-  if (isNewEntry) history.pushState({ canUndo: true, time }, "", toUrlQuery(run));
+  if (isNewEntry) history.pushState({ canUndo: true, time }, "", toPageUrl(run));
   showControlsForRun();
-  if (time !== undefined) moveCursorTo(time);
+  moveCursorTo(cursor);
   return true;
 }
 
@@ -211,7 +212,7 @@ const isOpenEnded = () => run.isExtensible && !report.data.failed && !isAutoFetc
 // Fetches a longer run if the cursor is close to the end. A `wait` step changes nothing before the
 // old end, so the user sees no difference.
 function extendRunIfNeeded() {
-  const isAtLimit = report.data.end >= MAX_WAIT_SECONDS * MICROS_PER_SECOND;
+  const isAtLimit = report.data.end >= run.maxStepSeconds * MICROS_PER_SECOND;
   cluster.setEndless(isOpenEnded() && !isAtLimit);
   if (!isOpenEnded() || isLoading) return;
   if (!isAtLimit && cursorTime() > report.data.end - EXTENSION_MARGIN_MICROS)

@@ -4,10 +4,11 @@ use crate::rebuilder::{BuildTarget, Rebuilder};
 use anyhow::{Result, bail};
 use cluster::Steps;
 use harness::record::VoteLayout;
-use harness::{LeakPolicy, SimulatedRun, TestRun, TrustLevel};
+use harness::{FailureKind, LeakPolicy, SimulatedRun, TestRun, TrustLevel};
 use hunt::{Scenario, Trial};
 use lab::LabPart;
 use serde_json::json;
+use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -16,6 +17,10 @@ use std::time::Duration;
 
 /// The real time that one run may take. The simulator itself stops a stuck run after 10 s.
 const RUN_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The latest time of a step in an idle cluster. The run goes on for a few seconds after its last
+/// step, and must end within the tests' time limit.
+const MAX_IDLE_STEP_TIME: Duration = lab::DEFAULT_TIME_LIMIT.saturating_sub(Duration::from_secs(5));
 
 /// The script of the controls. Its files share one closure, and only the last one changes the page
 /// when it is loaded.
@@ -50,6 +55,16 @@ impl RunParameters {
             .replace(' ', "+")
             .replace('|', "%7C");
         format!("?seed={}&steps={steps}", self.seed)
+    }
+}
+
+/// The error for a step that does not fit the run. Trying the same steps again cannot help.
+#[derive(Debug)]
+pub struct RejectedStep(String);
+
+impl fmt::Display for RejectedStep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0)
     }
 }
 
@@ -132,6 +147,12 @@ impl Session {
 
     /// Simulates a run, and returns the HTML of its report with the controls added.
     pub fn render_page(&self, run: &RunParameters) -> Result<String> {
+        if let (SessionMode::IdleCluster, Some(last)) = (&self.mode, run.steps.as_slice().last())
+            && last.at > MAX_IDLE_STEP_TIME
+        {
+            let reason = format!("the latest time is {} s", MAX_IDLE_STEP_TIME.as_secs());
+            bail!(RejectedStep(last.to_error(&reason).to_string()));
+        }
         let source_stamp = self.binary.source_stamp();
         let folder = tempfile::tempdir()?;
         if let Some(layout) = self.learn_vote_layout(&source_stamp)? {
@@ -187,6 +208,8 @@ impl Session {
         let mut command = Command::new(self.binary.build(Stdio::piped())?);
         // Cargo would set this variable. The report's replay command takes the package from it.
         command.env("CARGO_PKG_NAME", self.binary.package());
+        // The page does not make these checks, so its replay command must not ask for them.
+        command.env_remove("LAB_STRICT").env_remove("LAB_GRADED");
         let test_run = TestRun {
             launch: command.into(),
             test: &self.test,
@@ -203,6 +226,11 @@ impl Session {
         };
         let mut output = Vec::new();
         let test = harness::run_test(test_run, &mut |text| output.extend_from_slice(text));
+        if let Some(failure) = test.failure()
+            && failure.kind == FailureKind::InvalidStep
+        {
+            bail!(RejectedStep(failure.headline.clone()));
+        }
         let Some(report) = find_html_file(report_folder)? else {
             let reason = match test.result {
                 Ok(_) => "the file could not be written".to_string(),
@@ -258,6 +286,7 @@ impl Session {
             "commands": commands,
             // Only an idle cluster runs for as long as its steps say.
             "isExtensible": matches!(self.mode, SessionMode::IdleCluster),
+            "maxStepSeconds": MAX_IDLE_STEP_TIME.as_secs(),
             "build": source_stamp,
         });
         format!(

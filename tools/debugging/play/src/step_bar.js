@@ -14,7 +14,7 @@ const timeline = byId("timeline");
 // The cursor's time while the timeline is open.
 let timelineCursor = 0;
 
-// The selected item that the cursor last moved to. The cursor moves once for each new selection.
+// The selected moment that the cursor last moved to. The cursor moves once for each new selection.
 let handledSelection = null;
 
 // The chips as { chip, time }, and the buttons by server.
@@ -26,7 +26,7 @@ const cursorTime = () => (cluster.isOpen() ? cluster.time() : timelineCursor);
 
 function moveCursorTo(time) {
   timelineCursor = time;
-  handledSelection = report.selectedItem();
+  handledSelection = report.selectedMoment();
   if (cluster.isOpen()) cluster.moveTo(time);
   else updateControls();
 }
@@ -79,7 +79,7 @@ function fillStepBar() {
   for (const element of [...stepChips.map(({ chip }) => chip), ...laneButtons]) element.remove();
   stepChips = run.steps.map(createStepChip);
   laneButtons = serverLanes().map(createLaneButton);
-  handledSelection = report.selectedItem();
+  handledSelection = report.selectedMoment();
 }
 
 // Puts each chip at its time, in the first row that has room. If none has, the chip shrinks to a
@@ -113,15 +113,16 @@ function positionLaneButtons() {
 // Aligns these controls with the timeline and the cursor.
 function updateStepBar() {
   const selected = report.selectedItem();
-  const isNewSelection = selected && selected !== handledSelection;
-  handledSelection = selected;
+  const moment = report.selectedMoment();
+  const isNewSelection = selected && moment !== handledSelection;
+  handledSelection = moment;
   if (cluster.isOpen()) {
     timelineCursor = cluster.time();
     report.pinLogTime(timelineCursor);
     return;
   }
   if (isNewSelection) {
-    timelineCursor = selected.t;
+    timelineCursor = moment.t ?? selected.t;
     cluster.selectServer(selected.lane.server ?? null);
   }
   report.pinLogTime(timelineCursor);

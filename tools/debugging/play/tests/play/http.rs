@@ -40,8 +40,8 @@ fn assert_rejected(port: u16, method_and_path: &str, headers: &str, reason: &str
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn server_accepts_only_authorized_and_valid_requests() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_play"));
-    // The variable would appear in the replay command.
-    command.env_remove("LAB_STRICT");
+    // The page ignores this variable, so the replay command must not have it.
+    command.env("LAB_STRICT", "1");
     let play = PlayProcess::start(command, &["--steps", "1 crash 1", "--servers", "3"]);
     let get = format!("GET {}", play.path);
     check_printed_url_is_served(play.port, &get);
@@ -104,6 +104,10 @@ fn check_invalid_requests_are_rejected(port: u16, path: &str) {
         (
             format!("{get};{}", "1+heal;".repeat(200)),
             "a run has at most 200 steps",
+        ),
+        (
+            format!("{get};{}+wait", lab::DEFAULT_TIME_LIMIT.as_secs() - 1),
+            "is not possible: the latest time is",
         ),
         (get.replace("seed=7", "seed=x"), "invalid seed \"x\""),
         ("nonsense".to_string(), "invalid HTTP request"),
