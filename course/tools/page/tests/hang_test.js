@@ -4,7 +4,7 @@
 function testLongFailureMessage() {
   const message = byId("message");
   const lines = message.textContent.split("\n");
-  check("the diagnosis is the first line", lines[0].includes("lock held across an RPC"));
+  check("the diagnosis is the second line", lines[1].includes("lock held across an RPC"));
   const collapsedHeight = message.clientHeight;
   const diagnosisHeight = 17 * (lines.findIndex((line) => line.startsWith("  help: ")) + 1);
   check("the header shows the whole diagnosis", collapsedHeight >= diagnosisHeight);

@@ -44,7 +44,7 @@ async function testFailingOperationsRpcs() {
     "the reply is described",
     summaryHas("reply to Sample.Get") && summaryHas("reached its handler"),
   );
-  check("its arguments are shown", sectionsHave('GetArgs { key: "k", attempt: 2 }'));
+  check("its fields are shown", textIn("payloads").includes('GetArgs { key: "k", attempt: 2 }'));
   const trace = textIn("event-history");
   check("the trace names the operation", trace.includes(`Trace of client 7's get("k")`));
   const rows = [...document.querySelectorAll("#event-list tr")];
@@ -72,7 +72,7 @@ function testHandlerThatNeverReturns() {
     "a handler that never returns is reported",
     summaryHas("had not returned when the test ended"),
   );
-  check("no reply is shown for it", !sectionsHave("GetReply"));
+  check("no reply is shown for it", !textIn("payloads").includes("GetReply"));
 }
 
 function testSearchByOutcome() {

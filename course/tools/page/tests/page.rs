@@ -8,12 +8,16 @@
     reason = "clippy.toml allows `unwrap` in test functions, but not in their helpers"
 )]
 
+#[path = "play/script.rs"]
+mod script;
+
 use browser::Chromium;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use tempfile::TempDir;
 
-const WINDOW_SIZE: (u32, u32) = (1280, 800);
+const WINDOW_SIZE: (u32, u32) = (1280, 720);
 
 /// The syntax and the functions that Safari 15.0 lacks.
 const FEATURES_MISSING_IN_SAFARI_15_0: [&str; 12] = [
@@ -66,19 +70,25 @@ fn run_sample_and_read_report(sample: &str, environment: &[(&str, &str)]) -> Str
     fs::read_to_string(path).unwrap()
 }
 
+/// Opens a report in a browser. The report's file lasts as long as the folder.
+fn open_report(report: &str) -> (Chromium, TempDir) {
+    let folder = tempfile::tempdir().unwrap();
+    let html_file = folder.path().join("page.html");
+    fs::write(&html_file, report).unwrap();
+    let mut browser = Chromium::start(WINDOW_SIZE).unwrap();
+    let url = format!("file://{}", html_file.display());
+    browser.open(&url).unwrap();
+    (browser, folder)
+}
+
 /// Runs a test script on a report, and asserts that all of its checks pass.
 #[track_caller]
 fn assert_script_passes(report: &str, test_script: &str) {
     assert!(!report.contains("http"), "the report must work offline");
 
-    let folder = tempfile::tempdir().unwrap();
-    let html_file = folder.path().join("page.html");
     let support = include_str!("test_support.js");
     let scripts = format!("<script>{support}</script>\n<script>{test_script}</script>\n</html>");
-    fs::write(&html_file, report.replace("</html>", &scripts)).unwrap();
-    let mut browser = Chromium::start(WINDOW_SIZE).unwrap();
-    let url = format!("file://{}", html_file.display());
-    browser.open(&url).unwrap();
+    let (mut browser, _folder) = open_report(&report.replace("</html>", &scripts));
 
     let results = browser.evaluate("finalResults").unwrap();
     let results = results.as_str().expect("the script should call runTests");
@@ -147,6 +157,15 @@ fn reports_of_samples_respond_to_keyboard_and_mouse() {
     ] {
         assert_script_passes(&run_sample_and_read_report(sample, environment), script);
     }
+}
+
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn click_on_a_row_shows_its_own_moment_and_survives_a_reload() {
+    let (mut browser, _folder) =
+        open_report(&run_sample_and_read_report("elects_two_leaders", SIMULATED));
+    script::run_script(&mut browser, include_str!("play/report_rows.js"));
+    script::assert_selection_survives_a_reload(&mut browser);
 }
 
 fn synthetic_report() -> String {

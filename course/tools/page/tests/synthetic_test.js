@@ -47,8 +47,8 @@ async function testHeartbeatFilter() {
 
 function testFailureMessageOrder() {
   const lines = textIn("message").split("\n");
-  check("the violated rule comes first", lines[0].startsWith("This breaks Leader Completeness"));
-  check("the text precedes the source locations", lines[1] === "get wrong value, key k");
+  check("the test's own message comes first", lines[0] === "get wrong value, key k");
+  check("the violated rule follows", lines[1].startsWith("This breaks Leader Completeness"));
   check(
     "the details pane does not repeat the message",
     !textIn("details").includes("get wrong value"),

@@ -38,8 +38,6 @@ await showScene("05-message-menu");
 await clickOn("#action-menu button", "Drop");
 assertEqual(caption(), `The AppendEntries from server ${first} to server ${near} is lost.`);
 await showScene("06-dropped");
-// The caption describes a selected message for as long as that is on the stage.
-report.clearSelection();
 await stepUntil(() => countCopies("101", ".committed") > 0);
 // The leader may already have sent the entry again, but it has no acknowledgment yet.
 assertEqual(markersOf(near).slice(0, 2), ["▲", ""]);

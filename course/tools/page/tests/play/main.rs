@@ -12,6 +12,7 @@
 mod play_page;
 #[path = "../../../../../tools/debugging/play/tests/play/play_process.rs"]
 mod play_process;
+mod script;
 
 use play_page::PlayPage;
 
@@ -74,6 +75,14 @@ fn steps_can_be_edited_and_the_view_survives_a_reload() {
     page.run_script("await settle(); assertEqual([cluster.time(), roles()[1]], [5.5e6, 'down']);");
 }
 
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn page_does_what_a_person_at_the_keyboard_expects() {
+    let mut page = PlayPage::open("2", LAPTOP);
+    page.run_script(include_str!("keyboard.js"));
+    script::assert_selection_survives_a_reload(&mut page.browser);
+}
+
 /// Tests that `course/check play` runs in a copy of the workspace, with another solution.
 mod in_copy {
     use super::*;
@@ -94,7 +103,16 @@ mod in_copy {
             await waitUntil(() => textOf("#answers").includes("3.40"));
             await askDriver("screenshot", "wrong-answer");
             assert(textOf("#answers").endsWith('x="abb" ✗ (expected "ab")'), textOf("#answers"));
-            assertEqual(textOf("#result"), "✗ a Get would return a wrong value");"##;
+            assertEqual(textOf("#result"), "✗ a Get would return a wrong value");
+            await pressKey("d");
+            return textOf("#remarks").split("\n")[1];"##;
+        // The server's reply is right, so only the clerk's result gets a cross.
+        let wrong_clerk = r##"
+            await typeSteps("0.9 put 0 forgotten a; 1.5 get 0 forgotten");
+            await pressKey("f");
+            assertEqual(caption(), '✗ Clerk: returned "".');
+            assertEqual(selectAll("#event-list .error").length, 1);
+            assert(textOf("#details-summary").includes("A rule was broken here"), "the rule");"##;
         // The service is also asked during playback, and by a client that no step has cut off.
         let failing_get = r##"
             await seek(0.1);
@@ -111,7 +129,15 @@ mod in_copy {
               const readable = votes.filter((vote) => vote.startsWith('voted'));
               assert(readable.length >= 3 && !votes.includes('vote unknown'), `${seed}: ${votes}`);
             }";
-        run_scripts("3B", LAPTOP, &[wrong_answer, failing_get, votes]);
+        let mut page = PlayPage::open("3B", LAPTOP);
+        let command = page.run_script(wrong_answer);
+        let mut shell = std::process::Command::new("sh");
+        let replay = shell.args(["-c", command.as_str().unwrap()]).output();
+        let errors = String::from_utf8(replay.unwrap().stderr).unwrap();
+        assert!(errors.contains("-- Linearizability"), "{command}: {errors}");
+        for script in [failing_get, wrong_clerk, votes] {
+            page.run_script(script);
+        }
     }
 
     #[test]

@@ -1,5 +1,5 @@
 // Reads the page of a run that fails with a stale read. It needs course/checks/play/failures.patch.
-/* global askDriver, assert, assertEqual, centerOf, selectAll, textOf */
+/* global askDriver, assert, assertEqual, isOnScreen, selectAll, textOf */
 
 await askDriver("screenshot", "stale-read");
 assert(textOf("#message").includes("Why: stale read"), "the diagnosis");
@@ -10,10 +10,6 @@ const files = Array.from(textOf("#message").matchAll(/ \((\w+)\.rs:\d+\)/g), (ma
 const isStudentFile = (name) => ["raft", "server", "client", "common"].includes(name);
 assert(files.length > 0 && files.every(isStudentFile), `only the student's code, not ${files}`);
 
-function isOnScreen(element) {
-  const { x, y } = centerOf(element);
-  return element.contains(document.elementFromPoint(x, y));
-}
 assertEqual(selectAll("#step-list li").map(isOnScreen), Array(5).fill(true), "visible steps:");
 assertEqual(selectAll("#event-history [aria-current]").map(isOnScreen), [true], "current event:");
 const events = document.querySelector("#event-list");

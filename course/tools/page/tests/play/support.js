@@ -1,4 +1,4 @@
-// Functions that read and operate the page. play_page.rs puts this file before each test script,
+// Functions that read and operate the page. script.rs puts this file before each test script,
 // and defines ROUNDS.
 
 const { cluster } = report;
@@ -26,7 +26,7 @@ function assertEqual(actual, expected, what = "") {
   assert(actualText === expectedText, `${what} ${expectedText}, not ${actualText}`);
 }
 
-// Sends a request to play_page.rs, and waits until it has been served.
+// Sends a request to script.rs, and waits until it has been served.
 function askDriver(method, params) {
   return new Promise((resolve) => {
     window.resumeScript = resolve;
@@ -47,7 +47,7 @@ async function waitUntil(isReached) {
 // Waits until the page shows the run that was asked for last.
 async function settle() {
   await sleep(0);
-  await waitUntil(() => !play.isLoading());
+  await waitUntil(() => !window.play?.isLoading());
 }
 
 const sendMouseEvent = (type, { x, y }) =>
@@ -73,9 +73,23 @@ async function clickOn(target, text = "") {
   await clickAt(centerOf(element));
 }
 
-async function pressKey(key) {
-  await askDriver("Input.dispatchKeyEvent", { type: "keyDown", key });
+// `modifiers` is a sum of 1 for Alt, 2 for Ctrl, 4 for Meta and 8 for Shift.
+async function pressKey(key, modifiers = 0) {
+  const text = key.length === 1 ? key : "";
+  await askDriver("Input.dispatchKeyEvent", { type: "keyDown", key, text, modifiers });
   await settle();
+}
+
+// Clicks a field, and types over its text.
+async function typeInto(selector, text) {
+  await clickOn(selector);
+  document.querySelector(selector).select();
+  for (const key of text) await pressKey(key);
+}
+
+function isOnScreen(element) {
+  const { x, y } = centerOf(element);
+  return element.contains(document.elementFromPoint(x, y));
 }
 
 async function actOnServer(server, label) {
