@@ -4,11 +4,11 @@
 //! its steps, the reconstructed logs are compared with the model's actual logs. They may be
 //! incomplete, but they must never show a wrong entry or claim that a log ends too early.
 
+use super::renamed::{Renamed, rename_fields};
 use crate::analysis::inference::Analysis;
 use crate::analysis::recording::Recording;
 use crate::log_replay::{EncodedCommands, ReplayedLogs, replay_logs};
-use labgob::{Outline, Token};
-use labrpc::{Failure, Outlines, Step};
+use labrpc::{Describers, Failure, Step};
 use lines::ServerState;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
@@ -23,8 +23,7 @@ const STEPS_PER_RUN: usize = 120;
 const SEED_COUNT: u64 = 3000;
 
 thread_local! {
-    /// The field names of the current run. The decoders read them from here, because they are plain
-    /// function pointers.
+    /// The field names of the current run.
     static FIELD_NAMES: Cell<FieldNames> = Cell::default();
 }
 
@@ -77,62 +76,42 @@ impl FieldNames {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct LogEntry {
+    #[serde(rename = "entry_term")]
     term: u64,
     command: String,
 }
 
 #[derive(Serialize, Deserialize)]
-struct AppendEntriesArgs {
+struct AppendEntriesArgs<Entry = LogEntry> {
     term: u64,
     prev_log_index: usize,
     prev_log_term: u64,
-    entries: Vec<LogEntry>,
+    entries: Vec<Entry>,
     leader_commit: usize,
 }
 
 #[derive(Serialize, Deserialize)]
 struct AppendEntriesReply {
+    #[serde(rename = "reply_term")]
     term: u64,
     success: bool,
 }
 
-/// Outlines an encoded request under the current run's names.
-fn outline_args(bytes: &[u8]) -> Outline {
-    let names = FIELD_NAMES.get();
-    let mut outline = labgob::outline::<AppendEntriesArgs>(bytes);
-    let new_names = [
-        names.term,
-        names.prev_log_index,
-        names.prev_log_term,
-        names.entries,
-        names.leader_commit,
-    ];
-    rename_top_level(&mut outline, &new_names);
-    for field in outline.fields.iter_mut().filter(|field| field.depth > 1) {
-        field.name = match field.name {
-            "term" => names.entry_term,
-            _ => names.entry_command,
-        };
-    }
-    outline
-}
-
-/// Outlines an encoded reply under the current run's names.
-fn outline_reply(bytes: &[u8]) -> Outline {
-    let names = FIELD_NAMES.get();
-    let mut outline = labgob::outline::<AppendEntriesReply>(bytes);
-    rename_top_level(&mut outline, &[names.reply_term, names.success]);
-    outline
-}
-
-fn rename_top_level(outline: &mut Outline, names: &[&'static str]) {
-    let fields = outline
-        .tokens
-        .iter_mut()
-        .filter(|token| matches!(token, Token::Enter(_)));
-    for (token, name) in fields.zip(names) {
-        *token = Token::Enter(Some(name));
-    }
+/// Returns describers that report the fields of AppendEntries under these names.
+fn renaming_describers(names: FieldNames) -> Describers {
+    rename_fields(&[
+        ("term", names.term),
+        ("prev_log_index", names.prev_log_index),
+        ("prev_log_term", names.prev_log_term),
+        ("entries", names.entries),
+        ("entry_term", names.entry_term),
+        ("command", names.entry_command),
+        ("leader_commit", names.leader_commit),
+        ("reply_term", names.reply_term),
+        ("success", names.success),
+    ]);
+    type Args = Renamed<AppendEntriesArgs<Renamed<LogEntry>>>;
+    Describers::for_types::<Args, Renamed<AppendEntriesReply>>()
 }
 
 /// A server that follows Figure 2.
@@ -214,11 +193,7 @@ impl ModelCluster {
         let names = FieldNames::random(&mut rng);
         FIELD_NAMES.set(names);
         let mut rpcs = RecordedRpcs::default();
-        let outlines = Outlines {
-            args: outline_args,
-            reply: outline_reply,
-        };
-        rpcs.register_outlines(names.method, outlines);
+        rpcs.register_describers(names.method, renaming_describers(names));
         let mut events = ClusterEvents::default();
         events.count = SERVER_COUNT;
         let mut cluster = ModelCluster {

@@ -4,5 +4,6 @@
 mod decoder;
 mod log_replay;
 mod raft_model;
+mod renamed;
 mod soundness;
 mod wire_formats;

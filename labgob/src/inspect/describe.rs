@@ -57,8 +57,7 @@ pub fn describe<T: Deserialize<'static>>(bytes: &[u8]) -> String {
 }
 
 /// Inspects the encoded values of one type, for code that cannot name that type.
-#[doc(hidden)]
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Describer(DecodeFn);
 
 impl Describer {
@@ -67,20 +66,20 @@ impl Describer {
         Describer(can_decode::<T>)
     }
 
-    /// Like [`describe`], for a value without its length prefix.
-    pub fn describe(self, payload: &[u8]) -> String {
-        describe_with(&with_empty_prefix(payload), self.0)
+    /// Like [`describe`].
+    pub fn describe(self, bytes: &[u8]) -> String {
+        describe_with(bytes, self.0)
     }
 
-    /// Like [`outline`], for a value without its length prefix.
-    pub fn outline(self, payload: &[u8]) -> Outline {
-        outline_with(&with_empty_prefix(payload), self.0)
+    /// Like [`fields`].
+    pub fn fields(self, bytes: &[u8]) -> Vec<Field> {
+        fields_with(bytes, self.0)
     }
-}
 
-/// Adds the length prefix that an inspector skips. Its value does not matter.
-fn with_empty_prefix(payload: &[u8]) -> Vec<u8> {
-    [&[0], payload].concat()
+    /// Like [`outline`].
+    pub fn outline(self, bytes: &[u8]) -> Outline {
+        outline_with(bytes, self.0)
+    }
 }
 
 fn describe_with(bytes: &[u8], decode: DecodeFn) -> String {

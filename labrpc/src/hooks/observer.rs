@@ -1,7 +1,8 @@
 //! A process-wide hook that is notified of each stage of each RPC. The tests use it to record
 //! RPCs, which they show after a failure.
 
-use labgob::TypedBytes;
+use labgob::{Describer, TypedBytes};
+use serde::Deserialize;
 use std::sync::OnceLock;
 
 /// Receives notifications about every RPC on every network in this process.
@@ -9,20 +10,11 @@ use std::sync::OnceLock;
 /// The methods are called on the thread where the event occurs, and must not block.
 pub trait Observer: Send + Sync {
     /// Called when a service registers the handler `svc_meth`, such as `"Raft.AppendEntries"`.
-    /// `contents` can format that handler's messages as text.
-    fn offers(&self, svc_meth: &str, contents: Contents);
+    fn offers(&self, svc_meth: &str, describers: Describers);
 
-    /// Called when a service registers a handler, right after [`Observer::offers`]. The [`Fields`]
-    /// argument has functions that extract the fields of that handler's arguments and replies.
-    fn offers_fields(&self, _svc_meth: &str, _fields: Fields) {}
-
-    /// Called right after [`Observer::offers_fields`], with the path of the function that handles
+    /// Called right after [`Observer::offers`], with the path of the function that handles
     /// `svc_meth`, as [`std::any::type_name`] reports it.
     fn offers_handler(&self, _svc_meth: &str, _path: &'static str) {}
-
-    /// Called right after [`Observer::offers_handler`], with functions that report the structure of
-    /// that handler's arguments and replies.
-    fn offers_outlines(&self, _svc_meth: &str, _outlines: Outlines) {}
 
     /// Called when a request is sent. Returns an ID for the RPC, which later calls of
     /// [`Observer::happens`] pass back.
@@ -32,33 +24,26 @@ pub trait Observer: Send + Sync {
     fn happens(&self, rpc: u64, step: Step<'_>);
 }
 
-/// Functions that format a handler's encoded messages as text, using [`labgob::describe`].
+/// The describers of a handler's encoded messages.
 #[derive(Clone, Copy, Debug)]
-pub struct Contents {
+pub struct Describers {
     /// The name of the type that the handler takes.
     pub args_type: &'static str,
-    /// Formats the encoded arguments.
-    pub args: fn(&[u8]) -> String,
-    /// Formats the encoded reply.
-    pub reply: fn(&[u8]) -> String,
+    /// Describes the arguments.
+    pub args: Describer,
+    /// Describes the reply.
+    pub reply: Describer,
 }
 
-/// Functions that extract the fields of a handler's encoded messages, using [`labgob::fields`].
-#[derive(Clone, Copy, Debug)]
-pub struct Fields {
-    /// Extracts the fields of the encoded arguments.
-    pub args: fn(&[u8]) -> Vec<labgob::Field>,
-    /// Extracts the fields of the encoded reply.
-    pub reply: fn(&[u8]) -> Vec<labgob::Field>,
-}
-
-/// Functions that report the structure of a handler's encoded messages, using [`labgob::outline`].
-#[derive(Clone, Copy, Debug)]
-pub struct Outlines {
-    /// Returns the structure of the encoded arguments.
-    pub args: fn(&[u8]) -> labgob::Outline,
-    /// Returns the structure of the encoded reply.
-    pub reply: fn(&[u8]) -> labgob::Outline,
+impl Describers {
+    /// Creates the describers of a handler that takes an `Args` and fills in a `Reply`.
+    pub fn for_types<Args: Deserialize<'static>, Reply: Deserialize<'static>>() -> Describers {
+        Describers {
+            args_type: std::any::type_name::<Args>(),
+            args: Describer::for_type::<Args>(),
+            reply: Describer::for_type::<Reply>(),
+        }
+    }
 }
 
 /// A request that is being sent, as reported to an [`Observer`].
@@ -120,16 +105,12 @@ pub fn set_observer(observer: &'static dyn Observer) {
 /// Notifies the observer, if there is one, of a newly registered handler.
 pub(crate) fn report_registered_handler(
     svc_meth: &str,
-    contents: Contents,
-    fields: Fields,
-    outlines: Outlines,
+    describers: Describers,
     path: &'static str,
 ) {
     if let Some(observer) = RPC_OBSERVER.get() {
-        observer.offers(svc_meth, contents);
-        observer.offers_fields(svc_meth, fields);
+        observer.offers(svc_meth, describers);
         observer.offers_handler(svc_meth, path);
-        observer.offers_outlines(svc_meth, outlines);
     }
 }
 

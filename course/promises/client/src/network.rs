@@ -2,7 +2,7 @@
 
 use crossbeam_channel::unbounded;
 use labrpc::{
-    ClientEnd, Contents, Departure, Failure, Latency, Network, Observer, Receiver, Request, Running, Server,
+    ClientEnd, Departure, Describers, Failure, Latency, Network, Observer, Receiver, Request, Running, Server,
     Service, Step, TaskName, current_task, go, idle_threads, make_service, running,
     set_observer, thread_census,
 };
@@ -47,10 +47,10 @@ static EARS: Ears = Ears {
 };
 
 impl Observer for Ears {
-    fn offers(&self, svc_meth: &str, Contents { args, reply, .. }: Contents) {
+    fn offers(&self, svc_meth: &str, Describers { args, reply, .. }: Describers) {
         if svc_meth == "Greeter.Greet" {
             let you = labgob::encode("you").unwrap();
-            assert_eq!((args(&you), reply(&you)), (r#""you""#.to_string(), r#""you""#.to_string()));
+            assert_eq!((args.describe(&you), reply.describe(&you)), (r#""you""#.to_string(), r#""you""#.to_string()));
             self.offers.fetch_add(1, Ordering::SeqCst);
         }
     }

@@ -1,7 +1,7 @@
 //! Records the last RPC of each method to each server, for a failed or stuck test.
 
 use super::harness::elapsed;
-use labrpc::{Contents, Failure, Observer, Request, Step};
+use labrpc::{Describers, Failure, Observer, Request, Step};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,7 +16,7 @@ pub struct LastRpcs(Mutex<Traffic>);
 
 #[derive(Clone, Default)]
 struct Traffic {
-    handlers: BTreeMap<String, Contents>,
+    handlers: BTreeMap<String, Describers>,
     routes: Vec<Route>,
 }
 
@@ -35,7 +35,7 @@ struct Route {
 }
 
 impl Observer for LastRpcs {
-    fn offers(&self, method: &str, handler: Contents) {
+    fn offers(&self, method: &str, handler: Describers) {
         self.0.lock().handlers.insert(method.into(), handler);
     }
 
@@ -135,12 +135,12 @@ impl Traffic {
 
     fn describe_messages(&self, route: &Route) -> String {
         // A handler accepts some types besides its own, but only its reply proves that.
-        let accepts = |one: &&Contents| one.args_type == route.args_type || route.reply.is_some();
+        let accepts = |one: &&Describers| one.args_type == route.args_type || route.reply.is_some();
         let handler = self.handlers.get(&route.method).filter(accepts);
-        let args = handler.map(|handler| shorten((handler.args)(&route.args)));
+        let args = handler.map(|handler| shorten(handler.args.describe(&route.args)));
         let args = args.unwrap_or(format!("a value of type {}", route.args_type));
         match (handler.zip(route.reply.as_ref()), route.failure) {
-            (Some((handler, reply)), _) => args + " -> " + &shorten((handler.reply)(reply)),
+            (Some((handler, reply)), _) => args + " -> " + &shorten(handler.reply.describe(reply)),
             (None, Some(failure)) => format!("{args} -> no reply ({failure:?})"),
             (None, None) => format!("{args} -> no reply yet"),
         }

@@ -1,7 +1,7 @@
 //! Records what five servers and their clerks would do, without running any of them.
 
 use labgob::Bytes;
-use labrpc::{Contents, Outlines, Step};
+use labrpc::{Describers, Step};
 use record::{Focus, OpKind, Operation, Sender, ServiceEvent};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -289,18 +289,7 @@ fn client_name(put: &PutArgs) -> String {
 }
 
 fn register_method<A: DeserializeOwned, R: DeserializeOwned>(name: &str) {
-    record::with_rpcs(|rpcs, _| {
-        rpcs.method_mut(name).contents = Some(Contents {
-            args_type: std::any::type_name::<A>(),
-            args: labgob::describe::<A>,
-            reply: labgob::describe::<R>,
-        });
-        let outlines = Outlines {
-            args: labgob::outline::<A>,
-            reply: labgob::outline::<R>,
-        };
-        rpcs.register_outlines(name, outlines);
-    });
+    record::with_rpcs(|rpcs, _| rpcs.register_describers(name, Describers::for_types::<A, R>()));
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {

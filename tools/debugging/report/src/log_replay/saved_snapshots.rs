@@ -28,10 +28,11 @@ impl EncodedCommands {
                 continue;
             }
             let raw = raw_rpcs[rpc.number];
-            let Some((outlines, args)) = recorded.outlines(raw.method).zip(raw.raw_args()) else {
+            let Some((describers, args)) = recorded.describers(raw.method).zip(raw.raw_args())
+            else {
                 continue;
             };
-            let outline = (outlines.args)(args);
+            let outline = describers.args.outline(args);
             for (key, entry) in keys
                 .into_iter()
                 .zip(split_entries(through_first_list(&outline)))

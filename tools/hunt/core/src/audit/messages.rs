@@ -1,7 +1,7 @@
 //! Keeps and describes the messages of throwaway servers, which the recording does not have.
 
 use harness::record;
-use labrpc::Contents;
+use labrpc::Describers;
 use std::sync::{Mutex, PoisonError};
 
 /// A long message is cut to this many characters at each end.
@@ -10,19 +10,19 @@ const MESSAGE_END_CHARS: usize = 65;
 /// Formats an encoded request, as in `RequestVote { term: 2 }`.
 pub(super) fn describe_request(method: &str, args: &[u8]) -> String {
     let name = method.rsplit('.').next().unwrap_or(method);
-    let fields = decode(method, |contents| (contents.args)(args));
+    let fields = decode(method, |describers| describers.args.describe(args));
     format!("{name} {fields}")
 }
 
 /// Formats an encoded reply, as in `{ term: 2 }`.
 pub(super) fn describe_reply(method: &str, reply: &[u8]) -> String {
-    decode(method, |contents| (contents.reply)(reply))
+    decode(method, |describers| describers.reply.describe(reply))
 }
 
-fn decode(method: &str, format: impl FnOnce(Contents) -> String) -> String {
+fn decode(method: &str, format: impl FnOnce(Describers) -> String) -> String {
     let text = record::with_rpcs(|rpcs, _| {
         let method = rpcs.methods.iter().find(|known| known.name == method)?;
-        method.contents.map(format)
+        method.describers.map(format)
     });
     let text = text.as_deref().unwrap_or("(not recorded)");
     let fields = match text.split_once(" { ") {

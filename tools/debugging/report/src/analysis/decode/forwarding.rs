@@ -29,7 +29,7 @@ pub(super) fn mark_forwarded_commands(types: &mut [RequestType], raw_rpcs: &[&Rp
 }
 
 fn has_only_flags_in_replies(unknown: &RequestType, raw_rpcs: &[&Rpc]) -> bool {
-    let Some(outlines) = unknown.outlines else {
+    let Some(describers) = unknown.describers else {
         return false;
     };
     let calls = unknown.calls.iter();
@@ -38,7 +38,7 @@ fn has_only_flags_in_replies(unknown: &RequestType, raw_rpcs: &[&Rpc]) -> bool {
         .collect();
     replies
         .into_iter()
-        .flat_map(|reply| (outlines.reply)(reply).fields)
+        .flat_map(|reply| describers.reply.outline(reply).fields)
         .all(|field| matches!(field.value, Scalar::Bool(_)))
 }
 
@@ -67,7 +67,7 @@ fn request_outlines(
 ) -> impl Iterator<Item = Outline> {
     request_type.requests.iter().filter_map(|request| {
         let args = raw_rpcs[request.first_rpc].raw_args()?;
-        Some((request_type.outlines?.args)(args))
+        Some(request_type.describers?.args.outline(args))
     })
 }
 

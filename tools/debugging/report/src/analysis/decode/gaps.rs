@@ -54,7 +54,7 @@ pub(super) fn find_gaps(
         .filter(|t| !t.is_forwarded && t.kind != RpcKind::PreVote)
     {
         // The fields of a request are known only from its handler.
-        if recorded.outlines(request_type.method).is_none() {
+        if recorded.describers(request_type.method).is_none() {
             continue;
         }
         // A truncated request lacks values whatever its format is.

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::analysis::test_fixtures::MILLISECOND;
-use labrpc::{Outlines, Step};
+use labrpc::{Describers, Step};
 use record::Invocation;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -68,11 +68,8 @@ impl ClerkSession {
         A: Serialize + DeserializeOwned,
         R: Serialize + DeserializeOwned,
     {
-        let outlines = Outlines {
-            args: labgob::outline::<A>,
-            reply: labgob::outline::<R>,
-        };
-        self.rpcs.register_outlines(method, outlines);
+        let describers = Describers::for_types::<A, R>();
+        self.rpcs.register_describers(method, describers);
         let args = labgob::encode(&args).unwrap();
         let client = Some(CLIENT.to_string());
         let id = (self.rpcs).record_request(self.now, "", Some(0), method, &args, client);
