@@ -14,19 +14,20 @@
 //! After the shutdown, bounded work must end quickly, or its thread would count as leaked. A task
 //! may have to drain a long queue, so it can also use an allowance that all tasks share.
 
-use crate::runtime;
+use crate::runtime::pool::{self, CALLS_AFTER_CRASH, UNTAGGED};
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// How many calls of a task may fail early while the network is running.
-pub(crate) const CALL_ALLOWANCE: usize = 1;
+const CALL_ALLOWANCE: usize = 1;
 
 /// How many calls of a task may fail early once the network has shut down.
-pub(crate) const CALL_ALLOWANCE_AFTER_CLEANUP: usize = 200;
+const CALL_ALLOWANCE_AFTER_CLEANUP: usize = 200;
 
 /// How many further calls of all tasks together may fail early once the network has shut down.
-pub(crate) const SHARED_CALL_ALLOWANCE: usize = 100_000;
+const SHARED_CALL_ALLOWANCE: usize = 100_000;
 
 /// On average, one first call through an endpoint may fail early in this time. It is shorter than
 /// any heartbeat interval that the tests allow.
@@ -36,14 +37,8 @@ const EARLY_FAILURE_INTERVAL: Duration = Duration::from_millis(20);
 /// heartbeats, and then runs many of them at once.
 const BURST_WINDOW: Duration = Duration::from_secs(2);
 
-static ARE_CALLS_SUSPENDED: AtomicBool = AtomicBool::new(false);
-
-/// Keeps all calls through retired endpoints from ever completing. The full handout calls this when
-/// it suspends the threads of crashed servers, so that their retry loops and closures stop too.
-#[doc(hidden)]
-pub fn suspend_retired_calls() {
-    ARE_CALLS_SUSPENDED.store(true, Ordering::Relaxed);
-}
+/// How long the other calls wait once the network has shut down.
+const THROTTLE_DELAY: Duration = Duration::from_millis(100);
 
 /// Tracks whether the owner of an endpoint has crashed.
 #[derive(Default)]
@@ -62,17 +57,15 @@ impl Retirement {
         self.is_retired.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn is_suspended(&self) -> bool {
-        self.is_retired() && ARE_CALLS_SUSPENDED.load(Ordering::Relaxed)
+    /// Records a call to an unreachable server, and returns whether it is spared a long delay.
+    pub(crate) fn claim_short_timeout(&self) -> bool {
+        self.is_retired() && self.claim_early_failure(CALL_ALLOWANCE)
     }
 
     /// Records a call of the current task, and returns whether it fails early.
-    pub(crate) fn claim_early_failure(&self, allowance: usize) -> bool {
-        if !self.is_retired() {
-            return false;
-        }
-        let earlier_calls = runtime::CALLS_AFTER_CRASH.get();
-        runtime::CALLS_AFTER_CRASH.set(earlier_calls + 1);
+    fn claim_early_failure(&self, allowance: usize) -> bool {
+        let earlier_calls = CALLS_AFTER_CRASH.get();
+        CALLS_AFTER_CRASH.set(earlier_calls + 1);
         if earlier_calls > 0 {
             return earlier_calls < allowance;
         }
@@ -84,5 +77,40 @@ impl Retirement {
         }
         *refilled_at = Some(next);
         true
+    }
+}
+
+/// Slows down the endless retries of crashed servers once their network has shut down.
+#[derive(Default)]
+pub(crate) struct Throttle {
+    /// How many calls have asked for a part of [`SHARED_CALL_ALLOWANCE`].
+    shared_calls: AtomicUsize,
+    postponed: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
+}
+
+impl Throttle {
+    /// Records a call of the current task, and returns whether its failure must be postponed.
+    pub(crate) fn count_call(&self, caller: &Retirement) -> bool {
+        caller.is_retired()
+            && !caller.claim_early_failure(CALL_ALLOWANCE_AFTER_CLEANUP)
+            && self.shared_calls.fetch_add(1, Ordering::Relaxed) >= SHARED_CALL_ALLOWANCE
+    }
+
+    /// Runs `fail` within [`THROTTLE_DELAY`].
+    pub(crate) fn postpone(self: Arc<Self>, fail: Box<dyn FnOnce() + Send>) {
+        let mut postponed = self.postponed.lock();
+        postponed.push(fail);
+        // The network's timer has stopped, so the first call starts a task that waits for all.
+        if postponed.len() == 1 {
+            drop(postponed);
+            let name = "labrpc delays the RPCs of killed servers".into();
+            pool::spawn_own_task(name, UNTAGGED, move || {
+                std::thread::sleep(THROTTLE_DELAY);
+                let postponed = std::mem::take(&mut *self.postponed.lock());
+                for fail in postponed {
+                    fail();
+                }
+            });
+        }
     }
 }

@@ -3,7 +3,7 @@
 //! Each has a thread that waits until a tick is due, and then offers it on an unbuffered channel.
 //! The same thread receives each new schedule, so no old tick can arrive after a reset or a stop.
 
-use crate::go;
+use crate::runtime::pool::go;
 use crossbeam_channel::{Receiver, Sender, at, bounded, never, select};
 use std::time::{Duration, Instant};
 

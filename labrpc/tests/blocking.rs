@@ -84,7 +84,7 @@ fn go_to_runs_its_closure_on_another_thread_after_cleanup() {
 
 #[test]
 fn go_to_runs_its_closure_on_another_thread_if_a_tap_drops_the_request() {
-    let net = Network::new();
+    let net = rpc_hooks::make_faulty_network();
     set_latency(&net, Duration::from_millis(1));
     net.tap(|message, _| drop(message));
     assert_failure_is_reported_elsewhere(&add_server(&net, "s", ()));

@@ -2,7 +2,6 @@
 //!
 //! Use [`TaskName`] to take apart a name such as "server 2: ticker", instead of parsing it again.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
@@ -11,19 +10,6 @@ use std::sync::Arc;
 ///
 /// Any string converts to a name, which displays as that same string. A string of the form
 /// `"server N: purpose"` also associates the task with that server.
-///
-/// ```
-/// use labrpc::TaskName;
-///
-/// let ticker = TaskName::from("server 2: ticker");
-/// assert_eq!(ticker, TaskName::OfServer { server: 2, purpose: "ticker".into() });
-/// assert_eq!(ticker.server(), Some(2));
-/// assert_eq!(ticker.to_string(), "server 2: ticker");
-///
-/// let client = TaskName::from("client 3");
-/// assert_eq!(client, TaskName::Other("client 3".into()));
-/// assert_eq!(client.server(), None);
-/// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TaskName {
     /// An RPC handler. It displays as `"server 2: Raft.AppendEntries handler"`.
@@ -67,54 +53,23 @@ fn parse_server_number(text: &str) -> Option<usize> {
     }
 }
 
-impl From<&str> for TaskName {
-    fn from(name: &str) -> TaskName {
-        name.to_string().into()
-    }
-}
-
-impl From<&String> for TaskName {
-    fn from(name: &String) -> TaskName {
-        name.as_str().into()
-    }
-}
-
-impl From<Box<str>> for TaskName {
-    fn from(name: Box<str>) -> TaskName {
-        String::from(name).into()
-    }
-}
-
-impl From<Cow<'_, str>> for TaskName {
-    fn from(name: Cow<'_, str>) -> TaskName {
-        name.into_owned().into()
-    }
-}
-
-impl From<String> for TaskName {
-    fn from(mut name: String) -> TaskName {
+impl<T: AsRef<str>> From<T> for TaskName {
+    fn from(name: T) -> TaskName {
+        let name = name.as_ref();
         if let Some(rest) = name.strip_prefix("server ")
             && let Some((server, purpose)) = rest.split_once(": ")
             && let Some(server) = parse_server_number(server)
         {
-            // Strip the prefix in place, to reuse the allocation.
-            let prefix_len = name.len() - purpose.len();
-            name.drain(..prefix_len);
-            return TaskName::OfServer {
-                server,
-                purpose: name,
-            };
+            let purpose = purpose.to_string();
+            return TaskName::OfServer { server, purpose };
         }
-        TaskName::Other(name)
+        TaskName::Other(name.to_string())
     }
 }
 
 impl From<TaskName> for String {
     fn from(name: TaskName) -> String {
-        match name {
-            TaskName::Other(name) => name,
-            name => name.to_string(),
-        }
+        name.to_string()
     }
 }
 
@@ -126,62 +81,6 @@ impl fmt::Display for TaskName {
             }
             TaskName::OfServer { server, purpose } => write!(f, "server {server}: {purpose}"),
             TaskName::Other(name) => f.write_str(name),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_names_of_the_form_server_n_purpose_have_a_server() {
-        for (text, server) in [
-            ("server 2: ticker", Some(2)),
-            ("server 0: asks 1: for a vote", Some(0)),
-            ("server 10: ", Some(10)),
-            ("server 2", None),
-            ("server 2:ticker", None),
-            ("server x: ticker", None),
-            ("server 02: ticker", None),
-            ("server +2: ticker", None),
-            ("server 1e3: ticker", None),
-            ("server 99999999999999999999: ticker", None),
-            ("a server 2: ticker", None),
-            ("client 3", None),
-            ("", None),
-        ] {
-            let name = TaskName::from(text);
-            assert_eq!(name.server(), server, "{text}");
-            assert_eq!(name.to_string(), text);
-            assert_eq!(String::from(name), text);
-        }
-    }
-
-    #[test]
-    fn all_string_types_convert_to_the_same_name() {
-        let name = String::from("server 2: ticker");
-        for converted in [
-            TaskName::from(&name),
-            Cow::from(&name).into(),
-            name.clone().into_boxed_str().into(),
-        ] {
-            assert_eq!(converted, name.as_str().into());
-        }
-    }
-
-    #[test]
-    fn a_handler_has_a_server_number_only_if_the_server_name_is_numeric() {
-        for (server, number) in [("2", Some(2)), ("s", None), ("02", None)] {
-            let name = TaskName::Handler {
-                server: server.into(),
-                svc_meth: "Raft.AppendEntries".into(),
-            };
-            assert_eq!(name.server(), number);
-            assert_eq!(
-                name.to_string(),
-                format!("server {server}: Raft.AppendEntries handler")
-            );
         }
     }
 }

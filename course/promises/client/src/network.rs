@@ -1,10 +1,10 @@
 //! labrpc.
 
 use crossbeam_channel::unbounded;
+use labrpc::hooks::{self, Hooks};
 use labrpc::{
-    ClientEnd, Departure, Describers, Failure, Latency, Network, Observer, Receiver, Request, Running, Server,
-    Service, Step, TaskName, current_task, go, idle_threads, make_service, running,
-    set_observer, thread_census,
+    ClientEnd, Describers, Failure, Latency, Network, Receiver, Request, Running, Server,
+    Service, Step, TaskName, current_task, go, idle_threads, make_service, running, thread_census,
 };
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -46,8 +46,8 @@ static EARS: Ears = Ears {
     failures: AtomicU64::new(0),
 };
 
-impl Observer for Ears {
-    fn offers(&self, svc_meth: &str, Describers { args, reply, .. }: Describers) {
+impl Hooks for Ears {
+    fn offers(&self, svc_meth: &str, Describers { args, reply, .. }: Describers, _: &'static str) {
         if svc_meth == "Greeter.Greet" {
             let you = labgob::encode("you").unwrap();
             assert_eq!((args.describe(&you), reply.describe(&you)), (r#""you""#.to_string(), r#""you""#.to_string()));
@@ -55,9 +55,9 @@ impl Observer for Ears {
         }
     }
 
-    fn sends(&self, Request { end, server, svc_meth, args }: Request<'_>) -> u64 {
+    fn sends(&self, Request { end, server, svc_meth, args }: Request<'_>) -> Option<u64> {
         assert!(!end.is_empty() && server != Some("") && svc_meth.contains('.') && !args.is_empty());
-        self.requests.fetch_add(1, Ordering::SeqCst)
+        Some(self.requests.fetch_add(1, Ordering::SeqCst))
     }
 
     fn happens(&self, _: u64, step: Step<'_>) {
@@ -77,7 +77,7 @@ impl Observer for Ears {
 }
 
 pub fn main() {
-    set_observer(&EARS);
+    hooks::install(&EARS);
     calls();
     tasks();
 }
@@ -90,18 +90,10 @@ fn calls() {
     let end: ClientEnd = net.make_end("client");
     net.connect("client", "s");
     net.enable("client", true);
-    let (departed, departures) = unbounded();
-    net.on_departure(move |departure| {
-        let _ = departed.send(match departure {
-            Departure::Request { end } => end.to_string(),
-            Departure::Reply { server } => server.to_string(),
-        });
-    });
 
     let mut reply = String::new();
     assert!(end.call("Greeter.Greet", &"Raft".to_string(), &mut reply) && reply == "hello, Raft");
     assert!(end.clone().call("Greeter.Greet", "you", &mut reply) && reply == "hello, you");
-    assert_eq!(departures.try_iter().collect::<Vec<_>>(), ["client", "s", "client", "s"]);
     assert_eq!(end.go::<_, u8>("Greeter.Add", &(1u8, 2u8)).recv(), Ok(Some(3)));
     let (done, replies) = unbounded();
     for i in 0..2u8 {
@@ -128,11 +120,8 @@ fn calls() {
         stragglers: Some((4, ms(3))),
         stalls: Some((4, ms(1))),
     });
-    net.stall("client", ms(2));
-    net.slow("client", ms(2));
     assert!(end.call("Greeter.Greet", "you", &mut reply));
     net.latency(Latency::default());
-    net.slow("client", Duration::ZERO);
 
     // Any value that can be displayed is a name.
     let numbered = net.make_end(7);

@@ -71,14 +71,12 @@ fn shared_state_is_forbidden() {
     assert_forbidden("dprintf!(\"{}\", std::env::args().len())", "std::env");
     assert_forbidden("use labrpc::{go, running};", "labrpc::running");
     assert_forbidden("labrpc::thread_census();", "labrpc::thread_census");
+    assert_forbidden("use labrpc::hooks::{Hooks, install};", "labrpc::hooks");
     assert_forbidden(
-        "use labrpc::{Observer, set_observer};",
-        "labrpc::set_observer",
+        "use labrpc::*; fn f() { hooks::install(a); }",
+        "labrpc::hooks",
     );
-    assert_forbidden(
-        "labrpc::record_thread_allowance(3);",
-        "labrpc::record_thread_allowance",
-    );
+    assert_forbidden("labrpc::read_number(a, b);", "labrpc::read_number");
     assert_forbidden(
         "labrpc::resident_memory_mib(1);",
         "labrpc::resident_memory_mib",

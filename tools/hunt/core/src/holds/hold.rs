@@ -2,7 +2,7 @@
 
 use super::changes::ServerChange;
 use harness::record;
-use labrpc::Message;
+use rpc_hooks::Message;
 use std::time::Duration;
 
 /// The delay of one message or thread, with the conditions that end it.

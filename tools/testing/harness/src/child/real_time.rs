@@ -31,7 +31,7 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     });
     let baseline = BaselineThreads::capture();
     if let Some(max_threads) = max_pool_threads() {
-        labrpc::record_thread_allowance(max_threads);
+        rpc_hooks::record_thread_allowance(max_threads);
     }
 
     let (done_sender, done) = channel();

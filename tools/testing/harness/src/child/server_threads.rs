@@ -115,7 +115,7 @@ pub(super) fn suspend_if_overloaded() {
         leaked.retain(|id| !lock_holders.contains(id));
         if !leaked.is_empty() && !registry.has_suspended {
             registry.has_suspended = true;
-            labrpc::suspend_retired_calls();
+            rpc_hooks::suspend_retired_calls();
             ipc::send_to_parent(ChildMessage::SuspendedThreads);
         }
         leaked

@@ -195,11 +195,7 @@ mod tests {
                 120,
                 "raft::Raft::make::{{closure}}",
             ),
-            frame(
-                "/lab/labrpc/src/service.rs",
-                40,
-                "labrpc::Service::dispatch",
-            ),
+            frame("/lab/labrpc/src/labrpc.rs", 40, "labrpc::Service::dispatch"),
         ];
         assert_eq!(
             format_status(&frames, None),

@@ -2,7 +2,9 @@
 //! from those of the restarted one. A thread or task inherits the tag of the one that starts it.
 
 use super::{ipc, lock_ignoring_poison};
+use rpc_hooks::ThreadHooks;
 use std::cell::Cell;
+use std::panic::Location;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::ThreadId;
@@ -20,19 +22,28 @@ thread_local! {
 
 static PUBLISHED_TAGS: Mutex<Vec<(ThreadId, &AtomicUsize)>> = Mutex::new(Vec::new());
 
-/// Makes labrpc pass tags on to its tasks. A simulation uses the simulator's tags.
-pub(super) fn install() {
+/// Makes labrpc pass tags on to its tasks, and ask `find_owner` for their servers. A simulation
+/// uses the simulator's tags.
+pub(super) fn install(find_owner: fn(&Location<'_>) -> Option<usize>) {
     // Each thread of the pool sets its tag before it runs a task.
     if ipc::simulation_settings().is_some() {
-        labrpc::set_thread_tag_functions(sim::thread_tag, |tag| {
-            sim::register_thread();
-            sim::set_thread_tag(tag);
+        rpc_hooks::set_thread_hooks(ThreadHooks {
+            find_owner,
+            tag: sim::thread_tag,
+            set_tag: |tag| {
+                sim::register_thread();
+                sim::set_thread_tag(tag);
+            },
         });
     } else {
-        labrpc::set_thread_tag_functions(current, |tag| {
-            sim::register_thread();
-            replace(tag);
-            PUBLISHED_TAG.with(|published| published.store(tag, Ordering::Relaxed));
+        rpc_hooks::set_thread_hooks(ThreadHooks {
+            find_owner,
+            tag: current,
+            set_tag: |tag| {
+                sim::register_thread();
+                replace(tag);
+                PUBLISHED_TAG.with(|published| published.store(tag, Ordering::Relaxed));
+            },
         });
     }
 }

@@ -55,8 +55,8 @@ impl FramePattern {
 /// The recognized blocking calls. The first match wins, so higher-level calls come first. For
 /// example, an RPC waits on a condition variable internally, and a channel takes a lock.
 const BLOCKING_CALLS: [FramePattern; 15] = [
-    FramePattern::new("labrpc/src/client_end", "", WaitReason::RpcReply),
-    FramePattern::new("labrpc/src/network", "cleanup", WaitReason::NetworkCleanup),
+    FramePattern::new("labrpc/src/labrpc", "cleanup", WaitReason::NetworkCleanup),
+    FramePattern::new("labrpc/src/labrpc", "", WaitReason::RpcReply),
     FramePattern::new("crossbeam-channel", "select", WaitReason::Select),
     FramePattern::new("crossbeam-channel", "send", WaitReason::ChannelSend),
     FramePattern::new("crossbeam-channel", "recv", WaitReason::ChannelReceive),

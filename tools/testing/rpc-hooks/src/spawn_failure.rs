@@ -1,7 +1,8 @@
 //! Explains why the operating system cannot start a thread: how many threads this process has,
 //! which limit it hit, and whether other processes are to blame.
 
-use super::cgroup::cgroup_limit;
+use crate::cgroup::cgroup_limit;
+use labrpc::read_number;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 /// The sentence that is added to a "cannot start a thread" error if other processes used up the
@@ -19,7 +20,7 @@ const THREAD_ALLOWANCE_TOLERANCE: usize = 10;
 
 /// A generous estimate of the stack size of a new thread. If starting a thread fails while less
 /// memory than this is left, the error message blames the memory limit.
-const LARGE_STACK_BYTES: usize = 8 << 20;
+const LARGE_STACK_BYTES: u64 = 8 << 20;
 
 /// The maximum number of threads that the system's limits left for this process when its test
 /// began, or 0 if that is unknown.
@@ -36,12 +37,6 @@ pub fn record_thread_allowance(allowance: usize) {
     INITIAL_THREAD_ALLOWANCE.store(allowance, Ordering::Relaxed);
 }
 
-/// Returns whether a panic's message says that the system refused a new thread. It may come from
-/// `thread::spawn`, or from unwrapping the result of `thread::Builder::spawn`.
-pub fn is_spawn_failure(message: &str) -> bool {
-    message.contains("failed to spawn thread") || message.contains("kind: WouldBlock")
-}
-
 /// Returns whether this process has reported that it could not start a thread because other
 /// processes of the same user had used up the limit.
 pub fn others_have_threads() -> bool {
@@ -51,17 +46,15 @@ pub fn others_have_threads() -> bool {
 /// Describes how many threads this process has and which limit prevents it from starting more.
 ///
 /// If other processes are to blame, the text says so, and [`others_have_threads`] returns `true`
-/// from then on.
-pub(crate) fn explain_spawn_failure() -> String {
-    let Some(threads) = process_thread_count() else {
-        return "The number of threads and their limit are only available on Linux.".to_string();
-    };
+/// from then on. Returns `None` on systems without `/proc`.
+pub(crate) fn explain_spawn_failure() -> Option<String> {
+    let threads = read_number("/proc/self/status", "Threads:")? as usize;
     let limits = ResourceLimits::read();
     if let Some(limit) = limits.describe_exceeded_memory_limit() {
-        return format!(
+        return Some(format!(
             "This process has {threads} threads; {limit}, which leaves no room for another \
              thread's stack."
-        );
+        ));
     }
     let limit = limits.describe_thread_limit();
     let mut message = format!("This process has {threads} threads; {limit}.");
@@ -72,34 +65,22 @@ pub(crate) fn explain_spawn_failure() -> String {
             " There was room for {allowance} when the test began. {OTHERS_HAVE_THREADS_MESSAGE}."
         );
     }
-    message
-}
-
-/// Returns the number of threads in this process, including those outside the pool. Returns `None`
-/// on systems without `/proc`.
-fn process_thread_count() -> Option<usize> {
-    read_proc_field("/proc/self/status", "Threads:")?
-        .parse()
-        .ok()
+    Some(message)
 }
 
 /// A limit on this process's memory, which includes the stacks of its threads.
 struct MemoryLimit {
     /// What is limited, and the option of `ulimit` that sets the limit.
     name: &'static str,
-    used_bytes: usize,
-    max_bytes: usize,
+    used_bytes: u64,
+    max_bytes: u64,
 }
 
 impl MemoryLimit {
     /// Returns `None` if the limit is unlimited or unknown.
     fn read(name: &'static str, status_label: &str, limits_label: &str) -> Option<MemoryLimit> {
-        let used_kib: usize = read_proc_field("/proc/self/status", status_label)?
-            .parse()
-            .ok()?;
-        let max_bytes = read_proc_field("/proc/self/limits", limits_label)?
-            .parse()
-            .ok()?;
+        let used_kib = read_number("/proc/self/status", status_label)?;
+        let max_bytes = read_number("/proc/self/limits", limits_label)?;
         Some(MemoryLimit {
             name,
             used_bytes: used_kib << 10,
@@ -111,8 +92,8 @@ impl MemoryLimit {
 /// The limits that can prevent this process from starting a thread.
 struct ResourceLimits {
     memory: Vec<MemoryLimit>,
-    /// The value of `ulimit -u` as text, because it may be "unlimited" or "unknown".
-    max_user_threads: String,
+    /// The value of `ulimit -u`, or `None` if it is unlimited.
+    max_user_threads: Option<u64>,
     /// The cgroup's thread limit, or `None` unless it is lower than the per-user limit
     /// (`ulimit -u`).
     max_cgroup_threads: Option<u64>,
@@ -124,14 +105,10 @@ impl ResourceLimits {
             MemoryLimit::read("address space (ulimit -v)", "VmSize:", "Max address space"),
             MemoryLimit::read("memory (ulimit -d)", "VmData:", "Max data size"),
         ];
-        let max_user_threads = read_proc_field("/proc/self/limits", "Max processes")
-            .unwrap_or_else(|| "unknown".to_string());
+        let max_user_threads = read_number("/proc/self/limits", "Max processes");
         // The per-user limit does not apply to root.
-        let is_root = read_proc_field("/proc/self/status", "Uid:").is_some_and(|uid| uid == "0");
-        let effective_user_limit = match max_user_threads.parse() {
-            Ok(limit) if !is_root => limit,
-            _ => u64::MAX,
-        };
+        let is_root = read_number("/proc/self/status", "Uid:") == Some(0);
+        let effective_user_limit = max_user_threads.filter(|_| !is_root).unwrap_or(u64::MAX);
         let max_cgroup_threads = cgroup_limit()
             .map(|limit| limit.most)
             .filter(|limit| *limit < effective_user_limit);
@@ -163,27 +140,18 @@ impl ResourceLimits {
                  (the cgroup's pids.max, set by `docker run --pids-limit` or systemd's TasksMax=)"
             )
         } else {
-            format!(
-                "the limit for all of this user's processes and threads is {} (ulimit -u)",
-                self.max_user_threads
-            )
+            let max = self.max_user_threads;
+            let max = max.map_or("unlimited".to_string(), |max| max.to_string());
+            format!("the limit for all of this user's processes and threads is {max} (ulimit -u)")
         }
     }
-}
-
-/// Finds the first line of the file at `path` that starts with `label`, and returns the word after
-/// the label.
-fn read_proc_field(path: &str, label: &str) -> Option<String> {
-    let text = std::fs::read_to_string(path).ok()?;
-    let rest = text.lines().find_map(|line| line.strip_prefix(label))?;
-    rest.split_whitespace().next().map(str::to_string)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn limits(used_kib: usize, max_cgroup_threads: Option<u64>) -> ResourceLimits {
+    fn limits(used_kib: u64, max_cgroup_threads: Option<u64>) -> ResourceLimits {
         let memory = MemoryLimit {
             name: "memory",
             used_bytes: used_kib << 10,
@@ -191,7 +159,7 @@ mod tests {
         };
         ResourceLimits {
             memory: vec![memory],
-            max_user_threads: "100".to_string(),
+            max_user_threads: Some(100),
             max_cgroup_threads,
         }
     }

@@ -1,0 +1,149 @@
+//! The one place where the lab's tests and tools attach to labrpc. A solution must not use it.
+
+use crate::observed::{Describers, Failure, Request, Step};
+use labgob::TypedBytes;
+use serde::Serialize;
+use std::any::{Any, type_name};
+use std::fmt;
+use std::hash::{DefaultHasher, Hasher};
+use std::panic::Location;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+/// Watches or disturbs every network and every task in this process. The defaults change nothing.
+///
+/// Each method runs on the thread where its event occurs. Only [`Hooks::before_call`] may block.
+pub trait Hooks: Sync {
+    /// Called when a service registers a handler. `path` is the name of the handler's function.
+    fn offers(&self, _svc_meth: &str, _describers: Describers, _path: &'static str) {}
+
+    /// Called when a request is sent. To follow the RPC, return an ID for it.
+    fn sends(&self, _request: Request<'_>) -> Option<u64> {
+        None
+    }
+
+    /// Called when the RPC with the ID `rpc` reaches a new stage.
+    fn happens(&self, _rpc: u64, _step: Step<'_>) {}
+
+    /// Called before a call through the endpoint `end` encodes its arguments.
+    fn before_call(&self, _end: &str, _attachment: Option<&Attachment>) {}
+
+    /// Takes a message on its way. It may be delayed further, or kept. Dropping it loses it.
+    fn carry(&self, rpc: Arc<dyn Rpc>, body: Body, delay: Option<Duration>) {
+        rpc.deliver(body, delay);
+    }
+
+    /// Returns whether calls through [retired](crate::Network::retire) endpoints must never end.
+    fn suspends_crashed_servers(&self) -> bool {
+        false
+    }
+
+    /// Returns the server for which this thread calls [`go`](crate::go()) at `caller`. This is
+    /// asked only if the task's name does not start with a server.
+    fn find_owner(&self, _caller: &Location<'_>) -> Option<usize> {
+        None
+    }
+
+    /// Returns this thread's tag, a number that tells whose code it runs. A task inherits the tag
+    /// of the thread that starts it, and a handler that of the thread that created its server.
+    fn thread_tag(&self) -> usize {
+        0
+    }
+
+    /// Sets this thread's tag.
+    fn set_thread_tag(&self, _tag: usize) {}
+
+    /// Explains why a thread cannot start, in place of labrpc's list of the system's limits.
+    fn explain_spawn_failure(&self) -> Option<String> {
+        None
+    }
+
+    /// Returns the exit code for a fatal error, in place of Go's.
+    fn fatal_exit_code(&self) -> Option<i32> {
+        None
+    }
+}
+
+impl Hooks for () {}
+
+static HOOKS: OnceLock<&dyn Hooks> = OnceLock::new();
+
+/// Installs the hooks for this process. Only the first call has an effect.
+pub fn install(hooks: &'static dyn Hooks) {
+    HOOKS.get_or_init(|| hooks);
+}
+
+// If this were inlined into a solution, the full handout's simulator could switch threads in it.
+#[inline(never)]
+pub(crate) fn hooks() -> &'static dyn Hooks {
+    HOOKS.get().copied().unwrap_or(&())
+}
+
+/// What the hooks remember about one network. See [`Network::attach`](crate::Network::attach).
+pub type Attachment = Arc<dyn Any + Send + Sync>;
+
+/// An RPC in flight.
+pub trait Rpc: Send + Sync {
+    /// Lets a message arrive after `delay`. `None` means at once and on this thread, which is
+    /// allowed only inside [`Hooks::carry`].
+    fn deliver(self: Arc<Self>, body: Body, delay: Option<Duration>);
+
+    /// Makes the call time out within `limit`, although its request may still arrive.
+    fn time_out_within(self: Arc<Self>, limit: Duration);
+
+    /// Returns the name of the caller's endpoint.
+    fn end_name(&self) -> &str;
+
+    /// Returns the name of the server that the endpoint was connected to, or "".
+    fn server_name(&self) -> &str;
+
+    /// Returns the service and the method, such as `"Raft.AppendEntries"`.
+    fn svc_meth(&self) -> &str;
+
+    /// Returns the network's attachment.
+    fn attachment(&self) -> Option<&Attachment>;
+}
+
+/// The contents of a message.
+pub enum Body {
+    /// The arguments, on their way to the server.
+    Request(Payload),
+    /// The reply, on its way to the caller.
+    Reply(Payload),
+    /// The timeout that ends a failed call.
+    Failure(Failure),
+}
+
+/// The encoded arguments or reply of an RPC. It displays as its size and a checksum.
+pub struct Payload {
+    /// The encoded value.
+    pub bytes: TypedBytes,
+    pub(crate) type_name: &'static str,
+}
+
+impl Payload {
+    pub(crate) fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Payload, labgob::Error> {
+        Ok(Payload {
+            bytes: TypedBytes::encode(value)?,
+            type_name: type_name::<T>(),
+        })
+    }
+}
+
+impl From<Vec<u8>> for Payload {
+    fn from(bytes: Vec<u8>) -> Payload {
+        Payload {
+            bytes: bytes.into(),
+            type_name: "a value of an unknown type",
+        }
+    }
+}
+
+impl fmt::Display for Payload {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut hasher = DefaultHasher::new();
+        hasher.write(&self.bytes);
+        let checksum = hasher.finish() as u32;
+        write!(f, "{} bytes, {checksum:08x}", self.bytes.len())
+    }
+}

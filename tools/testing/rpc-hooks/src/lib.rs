@@ -1,0 +1,145 @@
+//! Attaches the lab's tools to labrpc.
+//!
+//! A process has one set of [`labrpc::hooks`]. This crate installs it when a tool first needs it,
+//! and passes each event on to the tool that asked for it:
+//!
+//! | To | Use |
+//! | --- | --- |
+//! | record every RPC | [`set_observer`] |
+//! | hold, slow down or react to messages | [`make_faulty_network`] |
+//! | tell whose code a thread runs | [`set_thread_hooks`] |
+//! | find out why a thread could not start | [`record_thread_allowance`] |
+#![forbid(unsafe_code)]
+
+mod cgroup;
+mod faults;
+mod spawn_failure;
+
+pub use cgroup::{CgroupLimit, cgroup_limit, cgroup_memory_limit, throttled_time};
+pub use faults::{Departure, FaultyNetwork, Message};
+pub use spawn_failure::{OTHERS_HAVE_THREADS_CODE, others_have_threads, record_thread_allowance};
+
+use faults::Faults;
+use labrpc::hooks::{Attachment, Body, Hooks, Rpc};
+use labrpc::{Describers, Network, Request, Step};
+use std::panic::Location;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+/// Follows every RPC in this process. Its methods are those of [`Hooks`], and must not block.
+pub trait Observer: Sync {
+    /// See [`Hooks::offers`].
+    fn offers(&self, svc_meth: &str, describers: Describers, path: &'static str);
+
+    /// Called when a request is sent. Returns the ID with which [`Observer::happens`] is called.
+    fn sends(&self, request: Request<'_>) -> u64;
+
+    /// See [`Hooks::happens`].
+    fn happens(&self, rpc: u64, step: Step<'_>);
+}
+
+/// The functions that tell whose code a thread runs. They must not block.
+pub struct ThreadHooks {
+    /// See [`Hooks::find_owner`].
+    pub find_owner: fn(&Location<'_>) -> Option<usize>,
+    /// See [`Hooks::thread_tag`].
+    pub tag: fn() -> usize,
+    /// See [`Hooks::set_thread_tag`].
+    pub set_tag: fn(usize),
+}
+
+struct Tools {
+    observer: OnceLock<&'static dyn Observer>,
+    threads: OnceLock<ThreadHooks>,
+    are_calls_suspended: AtomicBool,
+}
+
+/// This is a static because labrpc's hooks belong to the process.
+static TOOLS: Tools = Tools {
+    observer: OnceLock::new(),
+    threads: OnceLock::new(),
+    are_calls_suspended: AtomicBool::new(false),
+};
+
+fn installed_tools() -> &'static Tools {
+    labrpc::hooks::install(&TOOLS);
+    &TOOLS
+}
+
+/// Installs the observer for the RPCs that are sent from now on. Only the first call has an effect.
+pub fn set_observer(observer: &'static dyn Observer) {
+    installed_tools().observer.get_or_init(|| observer);
+}
+
+/// Installs the hooks for threads. Only the first call has an effect.
+pub fn set_thread_hooks(hooks: ThreadHooks) {
+    installed_tools().threads.get_or_init(|| hooks);
+}
+
+/// Keeps all calls through retired endpoints from ever completing. The harness calls this when it
+/// suspends the threads of crashed servers, so that their retry loops and closures stop too.
+pub fn suspend_retired_calls() {
+    let is_suspended = &installed_tools().are_calls_suspended;
+    is_suspended.store(true, Ordering::Relaxed);
+}
+
+/// Creates a reliable network whose messages can be held or slowed down.
+pub fn make_faulty_network() -> FaultyNetwork {
+    installed_tools();
+    FaultyNetwork::attach_to(Network::new())
+}
+
+impl Hooks for Tools {
+    fn offers(&self, svc_meth: &str, describers: Describers, path: &'static str) {
+        if let Some(observer) = self.observer.get() {
+            observer.offers(svc_meth, describers, path);
+        }
+    }
+
+    fn sends(&self, request: Request<'_>) -> Option<u64> {
+        Some(self.observer.get()?.sends(request))
+    }
+
+    fn happens(&self, rpc: u64, step: Step<'_>) {
+        if let Some(observer) = self.observer.get() {
+            observer.happens(rpc, step);
+        }
+    }
+
+    fn before_call(&self, end: &str, attachment: Option<&Attachment>) {
+        if let Some(faults) = Faults::from_attachment(attachment) {
+            faults.stall_caller(end);
+        }
+    }
+
+    fn carry(&self, rpc: Arc<dyn Rpc>, body: Body, delay: Option<Duration>) {
+        faults::carry(rpc, body, delay);
+    }
+
+    fn suspends_crashed_servers(&self) -> bool {
+        self.are_calls_suspended.load(Ordering::Relaxed)
+    }
+
+    fn find_owner(&self, caller: &Location<'_>) -> Option<usize> {
+        (self.threads.get()?.find_owner)(caller)
+    }
+
+    fn thread_tag(&self) -> usize {
+        self.threads.get().map_or(0, |threads| (threads.tag)())
+    }
+
+    fn set_thread_tag(&self, tag: usize) {
+        if let Some(threads) = self.threads.get() {
+            (threads.set_tag)(tag);
+        }
+    }
+
+    fn explain_spawn_failure(&self) -> Option<String> {
+        spawn_failure::explain_spawn_failure()
+    }
+
+    fn fatal_exit_code(&self) -> Option<i32> {
+        others_have_threads().then_some(OTHERS_HAVE_THREADS_CODE)
+    }
+}
