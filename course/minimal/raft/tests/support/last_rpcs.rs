@@ -1,7 +1,7 @@
 //! Records the last RPC of each method to each server, for a failed or stuck test.
 
 use super::harness::elapsed;
-use labrpc::{Describers, Failure, Observer, Request, Step};
+use labrpc::{Describers, Failure, Request, Step, hooks::Hooks};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -34,13 +34,13 @@ struct Route {
     failure: Option<Failure>,
 }
 
-impl Observer for LastRpcs {
-    fn offers(&self, method: &str, handler: Describers) {
+impl Hooks for LastRpcs {
+    fn offers(&self, method: &str, handler: Describers, _path: &'static str) {
         self.0.lock().handlers.insert(method.into(), handler);
     }
 
     /// Returns an ID whose low 16 bits are the route. The rest is the RPC's number on that route.
-    fn sends(&self, request: Request<'_>) -> u64 {
+    fn sends(&self, request: Request<'_>) -> Option<u64> {
         let (method, server) = (request.svc_meth, request.server.unwrap_or("?"));
         let routes = &mut self.0.lock().routes;
         let is_route = |route: &Route| route.server == server && route.method == method;
@@ -54,7 +54,7 @@ impl Observer for LastRpcs {
         route.sent += 1;
         (route.time, route.reply, route.failure) = (elapsed(), None, None);
         (route.args, route.args_type) = (request.args.to_vec(), request.args.type_name());
-        route.sent << 16 | index as u64
+        Some(route.sent << 16 | index as u64)
     }
 
     fn happens(&self, id: u64, step: Step<'_>) {

@@ -29,7 +29,10 @@ pub(super) fn max_real_time_tests(environment: &Environment) -> usize {
         Some(Jobs::Fixed(count)) => count,
         // Only a test that runs alone can write its log straight to standard error.
         Some(Jobs::Auto) if !environment.prints_log => {
-            let limits = [sim::os::available_memory(), labrpc::cgroup_memory_limit()];
+            let limits = [
+                sim::os::available_memory(),
+                rpc_hooks::cgroup_memory_limit(),
+            ];
             let free_bytes = limits.into_iter().flatten().min();
             let free_threads = thread_headroom().or_else(macos_thread_budget);
             tests_that_fit(core_count(), free_threads, free_bytes)
