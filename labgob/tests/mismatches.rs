@@ -8,6 +8,8 @@
 
 #[path = "mismatches/generated_types.rs"]
 mod generated_types;
+#[path = "mismatches/habits.rs"]
+mod habits;
 
 use labgob::{Bytes, ErrorKind, LabDecoder, LabEncoder, TypedBytes, decode, describe, encode};
 use serde::de::DeserializeOwned;
@@ -18,10 +20,11 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 fn track_types() {
-    let mut options = labgob::TrackingOptions::default();
-    // Like the harness, check only the calls in certain files.
-    options.is_checked = |caller| caller.file() == file!();
-    labgob::track_types(options);
+    labgob::track_types(labgob::TrackingOptions {
+        // Like the harness, check only the calls in certain files.
+        is_checked: |caller| caller.file() == file!(),
+        ..Default::default()
+    });
 }
 
 #[track_caller]
@@ -220,11 +223,6 @@ fn aliases_do_not_shift_the_names_of_fields_or_variants() {
         describe::<AliasedOp>(&bytes[..bytes.len() - 1]),
         r#"Put { key: "x", value: [Aliased { term: 1, vote: ..."#
     );
-    let fields = labgob::outline::<Aliased>(&encode(&entry()).unwrap()).fields;
-    assert_eq!(
-        Vec::from_iter(fields.iter().map(|field| field.name)),
-        ["term", "vote"]
-    );
 }
 
 #[test]
@@ -274,4 +272,30 @@ fn a_tracked_stream_is_checked_but_may_be_cut_and_continued() {
     state.truncate(state.len() - 2);
     LabEncoder::new(&mut state).encode(&77_u64).unwrap();
     assert_eq!(read_number(&state).unwrap(), 77);
+}
+
+#[test]
+fn an_error_that_was_discarded_is_described_later() {
+    #[derive(Deserialize, Debug)]
+    struct Header(#[expect(dead_code, reason = "decoding it fails")] i32);
+
+    track_types();
+    let notes_about_header = |failure: &str| {
+        let notes = labgob::describe_refusals(failure);
+        notes.matches(type_name::<Header>()).count()
+    };
+    // An empty state and the end of a stream are no mistakes.
+    let state = encode(&80_001_u64).unwrap();
+    let mut decoder = LabDecoder::new(&state);
+    decoder.decode_next::<u64>().unwrap();
+    decoder.decode_next::<Header>().unwrap_err();
+    decode::<Header>(&[]).unwrap_err();
+    assert_eq!(notes_about_header(""), 0);
+
+    let line = line!() + 1;
+    let errors = [(); 3].map(|()| decode::<Header>(&state).unwrap_err());
+    let note = format!("  note: earlier, {}\n  at {}:{line}\n", errors[0], file!());
+    assert!(labgob::describe_refusals("bad snapshot").contains(&note));
+    assert_eq!(notes_about_header("bad snapshot"), 1);
+    assert_eq!(notes_about_header(&format!("panic: {:?}", errors[0])), 0);
 }

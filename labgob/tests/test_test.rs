@@ -586,7 +586,7 @@ fn descriptions_include_field_names() {
 }
 
 #[test]
-fn descriptions_of_invalid_or_long_values_end_with_an_ellipsis() {
+fn only_descriptions_of_invalid_values_end_with_an_ellipsis() {
     let bytes = encode(&vec![Op::Get("key".into()), Op::Get("another".into())]).unwrap();
     assert_eq!(describe::<Vec<Op>>(&bytes[..7]), r#"[Get("key"), ..."#);
     assert_eq!(describe::<Vec<Op>>(&[]), "[...");

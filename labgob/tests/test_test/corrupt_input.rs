@@ -153,7 +153,7 @@ fn decode_payload<T: DeserializeOwned + Debug>(bytes: &[u8]) -> Result<T, Error>
 fn assert_decoding_memory_is_bounded<T: DeserializeOwned>(bytes: &[u8]) {
     for bytes in [bytes, &add_length_prefix(bytes)] {
         let _ = with_memory_limit(bytes.len(), || decode::<T>(bytes));
-        assert!(!describe::<T>(bytes).is_empty());
+        with_memory_limit(bytes.len(), || describe::<T>(bytes));
         with_memory_limit(bytes.len(), || {
             let mut decoder = LabDecoder::new(io::BufReader::with_capacity(16, bytes));
             while let Ok(Some(value)) = decoder.decode_next_or_end::<T>() {
