@@ -1,7 +1,7 @@
 //! Names a request by what it says, so that a step can find it again after the code has changed.
 
+use crate::outline::Scalar;
 use crate::rpcs::{RecordedRpcs, Rpc};
-use labgob::Scalar;
 
 /// The number of values in a name, and the length of a text among them.
 const MAX_VALUES: usize = 10;

@@ -6,8 +6,7 @@
 use crate::analysis::decode::entries::{leading_bytes, split_entries, through_first_list};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::recording::Recording;
-use labgob::Field;
-use record::{RecordedRpcs, SnapshotSave};
+use record::{DescriberExt, Field, RecordedRpcs, SnapshotSave};
 use std::collections::HashMap;
 
 /// The encoded command of each entry that was sent, keyed by its index and its term.

@@ -21,8 +21,10 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     if wants_report || request.is_untrusted {
         record::enable();
         record::record_rpcs();
-        service_observer::install();
+        record::check_decoded_types(Some(service_observer::observe_in_real_time));
         state_poller::start();
+    } else {
+        record::check_decoded_types(None);
     }
     logger::install(logger::LoggerOptions {
         is_simulated: false,

@@ -8,8 +8,7 @@ use super::entries::{leading_bytes, split_entries, through_first_list};
 use super::message::Cell;
 use super::request_type::RequestType;
 use crate::analysis::raft_rpc::RpcKind;
-use labgob::{Field, Outline, Scalar};
-use record::Rpc;
+use record::{DescriberExt, Field, Outline, Rpc, Scalar};
 use std::collections::BTreeSet;
 
 /// Sets [`RequestType::is_forwarded`] for each unknown type of request that only carries a command.

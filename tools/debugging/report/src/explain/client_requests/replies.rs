@@ -5,8 +5,7 @@
 //! returns the value from a successful reply.
 
 use super::{ClientRequest, return_time};
-use labgob::{Outline, Scalar, Token};
-use record::{HistoryEntry, excerpt};
+use record::{HistoryEntry, Outline, Scalar, Token, excerpt};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
