@@ -162,12 +162,22 @@ function narrationKind({ item, flight, commit, snapshot }) {
   return isRejection ? "rejection" : "message";
 }
 
-function narrateEvents(events) {
-  const kinds = new Set(events.map(narrationKind));
-  const kind = NARRATION_ORDER.find((candidate) => kinds.has(candidate));
+// Returns the kind of event that the headline of these events is about.
+const mainKind = (events) =>
+  NARRATION_ORDER.find((kind) => events.some((event) => narrationKind(event) === kind));
+
+// Describes the events of a stop. A message in flight that belongs to one of the `neighbors` is
+// named too, unless that stop's own headline is about such messages.
+function narrateEvents(events, neighbors, time) {
+  const kind = mainKind(events);
   const chosen = events.filter((event) => narrationKind(event) === kind);
   const [{ flight, commit }] = chosen;
-  if (flight) return narrateFlights(chosen.map((event) => event.flight));
+  if (flight) {
+    const unnamed = neighbors
+      .flatMap((stop) => (stop && mainKind(stop.events) !== kind ? stop.events : []))
+      .filter((event) => event.flight?.start <= time && time < event.flight.end);
+    return narrateFlights([...chosen, ...unnamed].map((event) => event.flight));
+  }
   if (!commit) return narrateItems(chosen);
   const last = chosen.filter((event) => event.commit.server === commit.server).pop().commit;
   return `server ${commit.server} commits ${nameEntries(commit.from, last.to)}`;
@@ -205,9 +215,9 @@ function narrate(stops, states, time) {
       ? time - event.t <= PLAYING_NARRATION_MICROS
       : time - event.t <= PAUSED_NARRATION_FLIGHTS * typicalFlightMicros;
   const flight = isClockAtSelection() && selected.kind === "message" && flightOf(selected.key);
-  const stop = stops[lowerBound(stops, time + 1e-3, ({ events }) => events[0].t) - 1];
+  const position = lowerBound(stops, time + 1e-3, ({ events }) => events[0].t) - 1;
   const isShown = (event) => event.t < time + 1e-3 && isRecent(event) && isStillTrue(event, time);
-  const events = stop?.events.filter(isShown) ?? [];
+  const events = stops[position]?.events.filter(isShown) ?? [];
   const toSentence = (text) => `${capitalize(text.trim())}.`;
   if (flight && flight.start <= time && time < flight.end)
     return toSentence(narrateFlights([flight]));
@@ -216,7 +226,8 @@ function narrate(stops, states, time) {
   const snapshots = events.flatMap((event) => event.snapshot ?? []);
   const others = events.filter((event) => !event.snapshot);
   const texts = [];
-  if (others.length > 0) texts.push(narrateEvents(others));
+  const neighbors = [stops[position - 1], stops[position + 1]];
+  if (others.length > 0) texts.push(narrateEvents(others, neighbors, time));
   if (snapshots.length > 0) texts.push(narrateSnapshots(snapshots));
   return texts.map(toSentence).join(" ");
 }
