@@ -37,9 +37,10 @@ for (const step of ["1 crash 5", "1 put 0 x a", "1 join client 0", "1 servers 3"
 }
 await pressKey("d");
 
-// Server 4 has only the first of 12 entries.
+// Server 4 has only the first of 12 entries. Two replies are slower than the one beside them.
 const starts = Array.from({ length: 11 }, (_, count) => `${4 + count / 10} start 0 ${102 + count}`);
-await typeSteps(["0 elect 0; 3 start 0 101; 3.5 crash 4", ...starts].join(";"));
+const faults = "3.5 crash 4; 4 hold 1 0 0.0015; 4 hold 2 0 0.0015";
+await typeSteps(["0 elect 0; 3 start 0 101", faults, ...starts].join(";"));
 
 // Each event has its own headline, so no follower is said to accept an entry twice.
 await seek(4);
@@ -62,6 +63,8 @@ const findRequest = () =>
   selectAll(".message").find(({ title }) => title.endsWith("1: AppendEntries (1)"));
 await stepUntil(findRequest);
 assert(!shownIndexes().includes(2), "the latest entries");
+// The browser scrolls only what it has already drawn.
+for (let count = 0; count < 2; count++) await new Promise(requestAnimationFrame);
 const wheel = { type: "mouseWheel", deltaX: -2000, deltaY: 0 };
 const logs = centerOf(document.getElementById("cluster-logs"));
 await askDriver("Input.dispatchMouseEvent", { ...wheel, ...logs });

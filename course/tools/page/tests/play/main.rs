@@ -133,8 +133,8 @@ mod in_copy {
         let command = page.run_script(wrong_answer);
         let mut shell = std::process::Command::new("sh");
         let replay = shell.args(["-c", command.as_str().unwrap()]).output();
-        let errors = String::from_utf8(replay.unwrap().stderr).unwrap();
-        assert!(errors.contains("-- Linearizability"), "{command}: {errors}");
+        let output = String::from_utf8(replay.unwrap().stdout).unwrap();
+        assert!(output.contains("-- Linearizability"), "{command}: {output}");
         for script in [failing_get, wrong_clerk, votes] {
             page.run_script(script);
         }

@@ -1,4 +1,4 @@
-// Clicks each row of a failure report's event history. It works for any report that has one.
+// Clicks each row of a failure report's event history. The report must have a diagnosis.
 /* global assert, assertEqual, caption, clickOn, cluster, report, selectAll */
 
 const { story, restOfMessage, cause } = report.data;
