@@ -4,40 +4,24 @@ use harness::record;
 use labrpc::Describers;
 use std::sync::{Mutex, PoisonError};
 
-/// A long message is cut to this many characters at each end.
-const MESSAGE_END_CHARS: usize = 65;
-
 /// Formats an encoded request, as in `RequestVote { term: 2 }`.
 pub(super) fn describe_request(method: &str, args: &[u8]) -> String {
     let name = method.rsplit('.').next().unwrap_or(method);
-    let fields = decode(method, |describers| describers.args.describe(args));
+    let fields = summarize(method, args, |describers| describers.args.describe(args));
     format!("{name} {fields}")
 }
 
 /// Formats an encoded reply, as in `{ term: 2 }`.
 pub(super) fn describe_reply(method: &str, reply: &[u8]) -> String {
-    decode(method, |describers| describers.reply.describe(reply))
+    summarize(method, reply, |describers| describers.reply.describe(reply))
 }
 
-fn decode(method: &str, format: impl FnOnce(Describers) -> String) -> String {
+fn summarize(method: &str, bytes: &[u8], format: impl FnOnce(Describers) -> String) -> String {
     let text = record::with_rpcs(|rpcs, _| {
         let method = rpcs.methods.iter().find(|known| known.name == method)?;
         method.describers.map(format)
     });
-    let text = text.as_deref().unwrap_or("(not recorded)");
-    let fields = match text.split_once(" { ") {
-        Some((name, _)) if name.ends_with("Args") || name.ends_with("Reply") => {
-            &text[name.len() + 1..]
-        }
-        _ => text,
-    };
-    let chars = Vec::from_iter(fields.chars());
-    if chars.len() <= 2 * MESSAGE_END_CHARS {
-        return fields.to_string();
-    }
-    let head = String::from_iter(&chars[..MESSAGE_END_CHARS]);
-    let tail = String::from_iter(&chars[chars.len() - MESSAGE_END_CHARS..]);
-    format!("{head}...{tail}")
+    harness::summarize_message(text, Some(bytes))
 }
 
 /// The first request for each method that the servers of a throwaway cluster sent, and their last

@@ -2,7 +2,7 @@
 
 use crate::child::call_sites::describe_call_site;
 use record::{RecordedRpcs, Rpc, Sender};
-use report::Diagnosis;
+use report::{Diagnosis, summarize_message};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -14,8 +14,6 @@ const STORM_PERIOD: Duration = Duration::from_secs(1);
 
 /// How many of the newest RPCs are read. No RPC can be sent meanwhile.
 const MAX_READ_RPCS: usize = 10_000;
-
-const MAX_QUOTED_CHARS: usize = 120;
 
 /// The requests of one method that one sender keeps sending.
 pub(in crate::child) struct Storm {
@@ -125,21 +123,13 @@ impl Storm {
 fn quote(rpcs: &RecordedRpcs, rpc: &Rpc) -> String {
     let server = rpc.server.map(|server| format!("server {server}"));
     let server = server.unwrap_or("a server".to_string());
-    let request = shorten(rpcs.describe_args(rpc));
+    let request = summarize_message(rpcs.describe_args(rpc), rpc.raw_args());
     match rpc.raw_reply() {
         Some(_) => {
-            let reply = shorten(rpcs.describe_reply(rpc));
+            let reply = summarize_message(rpcs.describe_reply(rpc), rpc.raw_reply());
             format!("for example, {server} got {request} and replied {reply}")
         }
         None => format!("for example, {server} was sent {request} and has not replied"),
-    }
-}
-
-fn shorten(text: Option<String>) -> String {
-    let text = text.unwrap_or("...".to_string());
-    match text.char_indices().nth(MAX_QUOTED_CHARS) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text,
     }
 }
 
