@@ -2,14 +2,13 @@
 
 use crate::describe::Describer;
 use crate::error::Error;
-use std::collections::BTreeMap;
 use std::panic::Location;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 // These are statics, because a solution passes no context to labgob.
 static OPTIONS: OnceLock<TrackingOptions> = OnceLock::new();
 /// The message of the last value that each caller could not decode.
-static REFUSALS: Mutex<BTreeMap<&Location<'_>, String>> = Mutex::new(BTreeMap::new());
+static REFUSALS: Mutex<Vec<(&Location<'_>, String)>> = Mutex::new(Vec::new());
 
 /// The settings of [`track_types`].
 #[derive(Clone, Copy, Debug)]
@@ -92,7 +91,8 @@ pub(crate) fn run_if_checked(caller: &Location<'_>, bookkeeping: &mut dyn FnMut(
 pub(crate) fn record_refusal(caller: &'static Location<'static>, error: &Error) {
     run_if_checked(caller, &mut || {
         let mut refusals = REFUSALS.lock().unwrap_or_else(PoisonError::into_inner);
-        refusals.insert(caller, error.to_string());
+        refusals.retain(|(earlier, _)| *earlier != caller);
+        refusals.push((caller, error.to_string()));
     });
 }
 
