@@ -6,6 +6,8 @@ use crate::value::{Decoding, Encoding};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::any::type_name;
+use std::fmt;
+use std::hash::{DefaultHasher, Hasher};
 use std::ops::Deref;
 
 /// An encoded value together with what is needed to [check its type](crate#type-mismatches) when it
@@ -38,9 +40,12 @@ impl TypedBytes {
         decoding.run(decoding.strip_prefix(&self.bytes)?, self.shape.as_slice())
     }
 
-    /// Returns the name of the type that was encoded, without any `&`, or "" if it is not known.
+    /// Returns the name of the type that was encoded, without any `&`, or "an unknown type".
     pub fn type_name(&self) -> &'static str {
-        let name = self.shape.as_ref().map_or("", |shape| shape.type_name);
+        let name = self
+            .shape
+            .as_ref()
+            .map_or("an unknown type", |shape| shape.type_name);
         name.trim_start_matches('&').trim_start_matches("mut ")
     }
 
@@ -62,5 +67,15 @@ impl Deref for TypedBytes {
 
     fn deref(&self) -> &[u8] {
         &self.bytes
+    }
+}
+
+/// Shows the size and a checksum, by which a log tells messages apart.
+impl fmt::Display for TypedBytes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut hasher = DefaultHasher::new();
+        hasher.write(&self.bytes);
+        let checksum = hasher.finish() as u32;
+        write!(f, "{} bytes, {checksum:08x}", self.bytes.len())
     }
 }

@@ -2,10 +2,7 @@
 
 use crate::observed::{Describers, Failure, Request, Step};
 use labgob::TypedBytes;
-use serde::Serialize;
-use std::any::{Any, type_name};
-use std::fmt;
-use std::hash::{DefaultHasher, Hasher};
+use std::any::Any;
 use std::panic::Location;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -107,43 +104,9 @@ pub trait Rpc: Send + Sync {
 /// The contents of a message.
 pub enum Body {
     /// The arguments, on their way to the server.
-    Request(Payload),
+    Request(TypedBytes),
     /// The reply, on its way to the caller.
-    Reply(Payload),
+    Reply(TypedBytes),
     /// The timeout that ends a failed call.
     Failure(Failure),
-}
-
-/// The encoded arguments or reply of an RPC. It displays as its size and a checksum.
-pub struct Payload {
-    /// The encoded value.
-    pub bytes: TypedBytes,
-    pub(crate) type_name: &'static str,
-}
-
-impl Payload {
-    pub(crate) fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Payload, labgob::Error> {
-        Ok(Payload {
-            bytes: TypedBytes::encode(value)?,
-            type_name: type_name::<T>(),
-        })
-    }
-}
-
-impl From<Vec<u8>> for Payload {
-    fn from(bytes: Vec<u8>) -> Payload {
-        Payload {
-            bytes: bytes.into(),
-            type_name: "a value of an unknown type",
-        }
-    }
-}
-
-impl fmt::Display for Payload {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut hasher = DefaultHasher::new();
-        hasher.write(&self.bytes);
-        let checksum = hasher.finish() as u32;
-        write!(f, "{} bytes, {checksum:08x}", self.bytes.len())
-    }
 }

@@ -5,7 +5,7 @@
 mod additions;
 
 use crate::faults::{Fate, Faults, Latency};
-use crate::hooks::{Attachment, Body, Payload, Rpc, hooks};
+use crate::hooks::{Attachment, Body, Rpc, hooks};
 use crate::observed::{Describers, Failure, Request, Step};
 use crate::retirement::{Retirement, Throttle};
 use crate::runtime::oneshot::Oneshot;
@@ -13,6 +13,7 @@ use crate::runtime::pool;
 use crate::runtime::task_name::TaskName;
 use crate::runtime::timer::{Operation, Timer};
 use crate::transport::Transport;
+use labgob::TypedBytes;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use rand::RngExt;
 use serde::de::DeserializeOwned;
@@ -47,7 +48,7 @@ struct ReqMsg {
 }
 
 /// Gives the caller its reply, or `None` if the RPC failed.
-type ReplyCh = Box<dyn FnOnce(Option<Payload>, EndingThread) + Send>;
+type ReplyCh = Box<dyn FnOnce(Option<TypedBytes>, EndingThread) + Send>;
 
 /// The thread on which a call ends.
 #[derive(Clone, Copy, PartialEq)]
@@ -117,9 +118,9 @@ impl ClientEnd {
                 result.recv()
             }
             Route::Remote(transport) => {
-                let args = encode_args(svc_meth, args).bytes.into_bytes();
+                let args = encode_args(svc_meth, args).into_bytes();
                 let wait_for_reply = transport.clone().send(svc_meth, args);
-                wait_for_reply().map(Payload::from)
+                wait_for_reply().map(TypedBytes::from)
             }
         };
         match result.map(|payload| decode_reply(svc_meth, &payload, caller)) {
@@ -136,18 +137,18 @@ impl ClientEnd {
     }
 }
 
-fn encode_args<A: Serialize + ?Sized>(svc_meth: &str, args: &A) -> Payload {
-    Payload::encode(args)
+fn encode_args<A: Serialize + ?Sized>(svc_meth: &str, args: &A) -> TypedBytes {
+    TypedBytes::encode(args)
         .unwrap_or_else(|e| panic!("labrpc: {svc_meth}: the arguments cannot be encoded: {e}"))
 }
 
 fn decode_reply<R: DeserializeOwned>(
     svc_meth: &str,
-    reply: &Payload,
+    reply: &TypedBytes,
     caller: &Location<'_>,
 ) -> Result<R, String> {
-    reply.bytes.decode().map_err(|error| {
-        let sent = reply.type_name;
+    reply.decode().map_err(|error| {
+        let sent = reply.type_name();
         let expected = type_name::<R>();
         format!(
             "labrpc: {svc_meth}: the caller and the handler use different reply types\n  \
@@ -283,12 +284,12 @@ struct EndnameInfo {
 }
 
 /// Counts a new request, and looks up where it goes. Returns `None` if the network has shut down.
-fn read_endname_info(end: &Endpoint, args: &Payload) -> Option<EndnameInfo> {
+fn read_endname_info(end: &Endpoint, args: &TypedBytes) -> Option<EndnameInfo> {
     let wiring = &mut *end.net.mu.lock();
     if wiring.done {
         return None;
     }
-    wiring.request_bytes += args.bytes.len();
+    wiring.request_bytes += args.len();
     let end = &mut wiring.ends[end.index];
     end.count += 1;
     let servername = end.servername.clone();
@@ -320,7 +321,7 @@ fn is_server_dead(req: &ReqMsg) -> bool {
 fn process_req(
     end: Arc<Endpoint>,
     svc_meth: &str,
-    args: Payload,
+    args: TypedBytes,
     caller: &'static Location<'static>,
     reply_ch: ReplyCh,
 ) {
@@ -331,7 +332,7 @@ fn process_req(
         end: &end.name,
         server: info.servername.as_deref(),
         svc_meth,
-        args: &args.bytes,
+        args: &args,
     });
     let req = Arc::new(ReqMsg {
         end,
@@ -384,7 +385,7 @@ fn process_req(
 
 /// Step 2, when the request arrives: runs the handler on a pool thread. Meanwhile, the timer checks
 /// every 100 ms whether the server is dead, and fails the call if it is.
-fn run_handler(req: Arc<ReqMsg>, args: Payload) {
+fn run_handler(req: Arc<ReqMsg>, args: TypedBytes) {
     if !req.end.net.timer.start_polling(&req) {
         return req.fail(Failure::CutOff, EndingThread::Any);
     }
@@ -401,7 +402,7 @@ fn run_handler(req: Arc<ReqMsg>, args: Payload) {
         let reply = server
             .dispatch(&req.svc_meth, &args)
             .unwrap_or_else(|error| panic!("{error}\n  the call is at {}", req.caller));
-        req.report(Step::Answers(&reply.bytes));
+        req.report(Step::Answers(&reply));
         drop(server);
         req.end.net.maybe_stall();
         send_reply(req, reply);
@@ -409,7 +410,7 @@ fn run_handler(req: Arc<ReqMsg>, args: Payload) {
 }
 
 /// Step 3, on the handler's thread: sends the reply.
-fn send_reply(req: Arc<ReqMsg>, reply: Payload) {
+fn send_reply(req: Arc<ReqMsg>, reply: TypedBytes) {
     let svc_meth = &req.svc_meth;
     let server = req.server_name();
     let settings = &req.info.settings;
@@ -448,7 +449,7 @@ fn send_reply(req: Arc<ReqMsg>, reply: Payload) {
 
 impl ReqMsg {
     /// Step 4: gives the result to the caller, unless the call has already ended.
-    fn finish(&self, reply: Option<Payload>, thread: EndingThread) {
+    fn finish(&self, reply: Option<TypedBytes>, thread: EndingThread) {
         let reply_ch = self.reply_ch.lock().take();
         if let Some(reply_ch) = reply_ch {
             self.report(Step::Ends(reply.is_some()));
@@ -578,7 +579,7 @@ fn fail_after_cleanup(end: Arc<Endpoint>, reply_ch: ReplyCh) {
 }
 
 impl Endpoint {
-    fn wake_caller(&self, reply_ch: ReplyCh, reply: Option<Payload>, thread: EndingThread) {
+    fn wake_caller(&self, reply_ch: ReplyCh, reply: Option<TypedBytes>, thread: EndingThread) {
         if self.retirement.is_retired() && hooks().suspends_crashed_servers() {
             // Dropping `reply_ch` would wake the caller, by closing its channel.
             std::mem::forget(reply_ch);
@@ -704,7 +705,7 @@ impl Server {
     }
 
     /// Runs the handler `svc_meth`. Fails if there is none, or if `args` has the wrong type.
-    fn dispatch(&self, svc_meth: &str, args: &Payload) -> Result<Payload, String> {
+    fn dispatch(&self, svc_meth: &str, args: &TypedBytes) -> Result<TypedBytes, String> {
         self.count.fetch_add(1, Ordering::Relaxed);
         let mut services = self.services.values();
         match services.find_map(|service| service.methods.get(svc_meth)) {
@@ -770,7 +771,7 @@ pub struct Service {
 
 /// Takes its own full name and the encoded arguments, and returns the encoded reply (Go:
 /// `Service.dispatch`).
-type Handler = Box<dyn Fn(&str, &Payload) -> Result<Payload, String> + Send + Sync>;
+type Handler = Box<dyn Fn(&str, &TypedBytes) -> Result<TypedBytes, String> + Send + Sync>;
 
 /// An object whose methods can be called over the network. Go finds them by reflection. In Rust the
 /// object lists them, so a handler with the wrong signature is a compile error.
@@ -817,8 +818,8 @@ impl Service {
         let describers = Describers::for_types::<A, Reply>();
         hooks().offers(&svc_meth, describers, type_name_of_val(&handler));
         let dispatch: Handler = Box::new(move |svc_meth, args| {
-            let args = args.bytes.decode().map_err(|error| {
-                let sent = args.type_name;
+            let args = args.decode().map_err(|error| {
+                let sent = args.type_name();
                 let expected = type_name::<A>();
                 format!(
                     "{svc_meth}: the caller and the handler use different argument types\n  \
@@ -827,7 +828,7 @@ impl Service {
             })?;
             let mut reply = Reply::default();
             handler(receiver.borrow(), &args, &mut reply);
-            match Payload::encode(&reply) {
+            match TypedBytes::encode(&reply) {
                 Ok(reply) => Ok(reply),
                 Err(error) => panic!("{svc_meth}: the reply cannot be encoded: {error}"),
             }

@@ -5,10 +5,11 @@ use super::{
     decode_reply, encode_args, process_req, reject_reply,
 };
 use crate::faults::{Fate, Latency};
-use crate::hooks::{Attachment, Payload, hooks};
+use crate::hooks::{Attachment, hooks};
 use crate::runtime::pool::go;
 use crate::transport::Transport;
 use crossbeam_channel::{Receiver, Sender, bounded};
+use labgob::TypedBytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::panic::{Location, catch_unwind};
@@ -71,7 +72,7 @@ impl ClientEnd {
         svc_meth: &str,
         done: Sender<T>,
         wrap: F,
-    ) -> impl FnOnce(Option<Payload>, EndingThread) + Send + use<R, T, F> {
+    ) -> impl FnOnce(Option<TypedBytes>, EndingThread) + Send + use<R, T, F> {
         let caller = Location::caller();
         let svc_meth = svc_meth.to_string();
         let is_remote = self.is_remote();
@@ -103,10 +104,10 @@ impl ClientEnd {
                 process_req(end.clone(), svc_meth, args, caller, reply_ch);
             }
             Route::Remote(transport) => {
-                let args = encode_args(svc_meth, args).bytes.into_bytes();
+                let args = encode_args(svc_meth, args).into_bytes();
                 let wait_for_reply = transport.clone().send(svc_meth, args);
                 go(format!("waits for the reply of {svc_meth}"), move || {
-                    reply_ch(wait_for_reply().map(Payload::from), EndingThread::Own);
+                    reply_ch(wait_for_reply().map(TypedBytes::from), EndingThread::Own);
                 });
             }
         }
@@ -220,7 +221,7 @@ impl Server {
     /// Returns a message if there is no such handler, or if the arguments have the wrong type.
     pub fn answer(&self, svc_meth: &str, args: &[u8]) -> Result<Vec<u8>, String> {
         let reply = self.dispatch(svc_meth, &args.to_vec().into())?;
-        Ok(reply.bytes.into_bytes())
+        Ok(reply.into_bytes())
     }
 }
 

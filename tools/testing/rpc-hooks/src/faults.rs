@@ -172,7 +172,7 @@ impl Message {
     /// Returns the encoded arguments or reply.
     pub fn payload(&self) -> &[u8] {
         match &self.body {
-            Body::Request(payload) | Body::Reply(payload) => &payload.bytes,
+            Body::Request(payload) | Body::Reply(payload) => payload,
             Body::Failure(_) => &[],
         }
     }
