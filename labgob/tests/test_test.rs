@@ -570,6 +570,9 @@ fn descriptions_include_field_names() {
         ("b".to_string(), vec![]),
     ]));
     assert_described_like_debug((Unit, Newtype(-3), NonZeroU32::MIN));
+    #[derive(Serialize, Deserialize, Debug)]
+    struct EmptyReply {}
+    assert_described_like_debug(Some(EmptyReply {}));
     assert_eq!(
         describe::<(&'static str, u8)>(&encode(&("OK", 7u8)).unwrap()),
         r#"("OK", 7)"#
