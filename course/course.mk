@@ -73,7 +73,7 @@ arm-check:
 	course/check 'platforms/arm-*'
 
 page-check:
-	$(CARGO) test --package page --test page --test play -- --ignored --nocapture --skip in_copy
+	$(CARGO) test --package browser-tests --test page --test play -- --ignored --nocapture --skip in_copy
 
 # For example, with LAB=2B the assessment is called lab2b and its handout is lab2.tar.
 LAB_NAME = $(call QUERY_LAB,name)
@@ -138,9 +138,9 @@ bench-porcupine:
 
 ifeq ($(PART),store)
 RUN_COMPARISON = $(if $(call IS_ON,MODEL_ANSWER),$(error \
-  PART=store runs only the solution in raft and kvraft. Omit MODEL_ANSWER),@course/benchmarks/store $(COMPARE))
+  PART=store runs only the solution in raft and kvraft. Omit MODEL_ANSWER),@course/maintainers/benchmarks/store $(COMPARE))
 endif
 
 bench:
 	$(QUIET_CARGO) run --release --package bench
-	BASE="$(BASE)" course/benchmarks/speed
+	BASE="$(BASE)" course/maintainers/benchmarks/speed

@@ -45,7 +45,7 @@ jobs:
         run: |
           rm -r raft/src/raft
           cp -r course/right/model/* .
-          git apply course/checks/platforms/bugs.diff
+          git apply course/maintainers/checks/platforms/bugs.diff
           if BUG=wait-under-lock cargo test -p kvraft test_basic_3a 2>&1 | tee hang.log; then
             echo "The test passed, although its handler hangs."
             exit 1

@@ -75,7 +75,7 @@ impl Suite {
             "ops" => ("kvraft", vec![pair("TestCompareOperations", "operations")]),
             _ => return None,
         };
-        let file = root.join(format!("course/benchmarks/{name}.go"));
+        let file = root.join(format!("course/maintainers/benchmarks/{name}.go"));
         file.is_file().then_some(Suite {
             package,
             tests,

@@ -109,7 +109,7 @@ fn independent_solutions_share_little_with_it() {
     let starter = fs::read_to_string(workspace_path("course/starter/raft.rs")).unwrap();
     let read_raft = |root: &Path| read_with_inlined_modules(root, STUDENT_FILES[0].path).unwrap();
     let mut sources = vec![starter, read_raft(&workspace_path("."))];
-    for folder in ["course/right", "course/checks/grader"] {
+    for folder in ["course/right", "course/maintainers/checks/grader"] {
         for entry in fs::read_dir(workspace_path(folder)).unwrap() {
             let root = entry.unwrap().path();
             if root.join(STUDENT_FILES[0].path).exists() && !root.ends_with("model") {

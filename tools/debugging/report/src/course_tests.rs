@@ -1,4 +1,4 @@
 //! The tests that would give away a solution. In the handout, this file is empty.
 
-#[path = "../../../../course/model-tests/mod.rs"]
+#[path = "../../../../course/maintainers/checks/model-tests/mod.rs"]
 mod model_tests;

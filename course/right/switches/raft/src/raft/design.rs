@@ -24,7 +24,7 @@ fn choose() -> Design {
 #[derive(Debug)]
 pub struct Design {
     // Threads and RPCs.
-    /// One of the formats in `course/checks/wire-formats`.
+    /// One of the formats in `course/maintainers/checks/wire-formats`.
     pub wire_format: &'static str,
     /// Whether each RPC has a thread that waits for the reply and handles it.
     pub has_thread_per_rpc: bool,
