@@ -9,7 +9,7 @@ use crate::analysis::inference::Analysis;
 use crate::analysis::recording::Recording;
 use crate::log_replay::{EncodedCommands, ReplayedLogs, replay_logs};
 use labrpc::{Describers, Failure, Step};
-use lines::ServerState;
+use line_formats::ServerState;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use record::{ClusterEvents, CommandStage, RecordedRpcs, Sender};

@@ -12,7 +12,7 @@
 use crate::analysis::normalized::Normalized;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use crate::analysis::recording::Recording;
-use lines::ServerState;
+use line_formats::ServerState;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use record::{ClusterEvents, CommandStage};

@@ -1,7 +1,7 @@
 //! Decodes the input, which may be UTF-8 or UTF-16, and classifies its lines.
 
 use encoding_rs_io::DecodeReaderBytes;
-use lines::{LogLine, LogSource};
+use line_formats::{LogLine, LogSource};
 use std::io::{self, BufRead, BufReader};
 
 /// The limit on server numbers. A line whose server number is at least this large is not treated as
@@ -20,7 +20,7 @@ pub enum InputLine {
 
 impl InputLine {
     pub fn parse(line: &str) -> InputLine {
-        if let Some(text) = lines::strip_continuation_prefix(line) {
+        if let Some(text) = line_formats::strip_continuation_prefix(line) {
             return InputLine::Continuation(text.to_string());
         }
         match LogLine::parse(line) {

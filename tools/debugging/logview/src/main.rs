@@ -12,7 +12,7 @@ mod view;
 use anyhow::{Context, Result, ensure};
 use clap::Parser;
 use input::{InputLine, read_lines};
-use lines::{LogLine, LogSource};
+use line_formats::{LogLine, LogSource};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -5,7 +5,7 @@
 //! its server's number, indented according to that number.
 
 use crate::input::InputLine;
-use lines::{LogLine, LogSource};
+use line_formats::{LogLine, LogSource};
 use textwrap::WordSplitter;
 
 const TIME_COLUMN_WIDTH: usize = 11;

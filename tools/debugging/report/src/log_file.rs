@@ -4,7 +4,7 @@ use crate::analysis::inference::Analysis;
 use crate::event_history::faults::partition_events;
 use crate::event_history::holds::{hold_duration, list_holds};
 use crate::report_input::ReportInput;
-use lines::{LogLine, LogSource};
+use line_formats::{LogLine, LogSource};
 use record::{Invocation, LogBuffer};
 use std::time::Duration;
 

@@ -443,8 +443,8 @@ fn never_reuses_an_artifact_from_before_an_update() {
     assert!(libraries.iter().any(is_updated));
 }
 
-/// A cached crate that includes a file from another package, as `judge` does, is not compiled again
-/// when the next job uses a different work directory.
+/// A cached crate that includes a file from another package, as `optimized-checkers` does, is not
+/// compiled again when the next job uses a different work directory.
 #[test]
 fn cache_covers_a_crate_that_includes_a_file_from_another_package() {
     let lab = StubLabWorkspace::new();

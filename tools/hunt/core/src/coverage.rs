@@ -5,7 +5,7 @@
 //! reported.
 
 use harness::TestPass;
-use judge::{Examination, RuleCounts};
+use optimized_checkers::{Examination, RuleCounts};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

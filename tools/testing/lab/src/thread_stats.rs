@@ -1,7 +1,7 @@
 //! The thread statistics that a test prints when `LAB_PEAK_THREADS` is set.
 //!
-//! `make handin` parses them. They are defined here rather than in the `lines` crate, because that
-//! crate depends on serde, which `make handin` would then have to build.
+//! `make handin` parses them. They are defined here rather than in the `line-formats` crate,
+//! because that crate depends on serde, which `make handin` would then have to build.
 
 use std::fmt;
 

@@ -3,7 +3,7 @@
 //! Buffering must not slow the servers down, so it may take at most [`TIME_BUDGET`] in each
 //! [`BUDGET_WINDOW`]. Lines that exceed the budget are counted and skipped.
 
-use lines::LogLine;
+use line_formats::LogLine;
 use std::collections::VecDeque;
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use crate::clock::{elapsed, unique_timestamp};
 use crate::recording::{is_enabled, lock, with_cluster_events};
-use lines::ServerState;
+use line_formats::ServerState;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

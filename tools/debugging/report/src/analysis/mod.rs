@@ -3,8 +3,8 @@
 //! This is the only code in the crate that can fail a run, and so blame a correct solution. Code
 //! that only explains a failure belongs in `explain`.
 //!
-//! The `judge` crate compiles this directory too, so the code here may use only `labgob`, `labrpc`,
-//! `record` and other modules under `crate::analysis`.
+//! The `optimized-checkers` crate compiles this directory too, so the code here may use only
+//! `labgob`, `labrpc`, `record` and other modules under `crate::analysis`.
 
 pub(crate) mod checker;
 pub(crate) mod citation;
@@ -12,7 +12,10 @@ pub(crate) mod client_request;
 pub(crate) mod coverage;
 pub(crate) mod decode;
 pub(crate) mod diagnosis;
-#[allow(dead_code, reason = "only the `judge` crate audits persisted states")]
+#[allow(
+    dead_code,
+    reason = "only the `optimized-checkers` crate audits persisted states"
+)]
 pub(crate) mod durability;
 
 pub(crate) mod facts;

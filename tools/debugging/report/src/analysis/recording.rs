@@ -29,7 +29,7 @@ pub struct Recording {
     /// The meanings that were inferred from the values in the solution's RPCs.
     pub(crate) assumptions: Vec<Assumption>,
     /// Decodes RequestVote messages that are sent after the recording, if their format is known.
-    #[allow(dead_code, reason = "only the `judge` crate reads it")]
+    #[allow(dead_code, reason = "only the `optimized-checkers` crate reads it")]
     pub(crate) vote_reader: Option<VoteReader>,
     pub(crate) vote_layout: Option<record::VoteLayout>,
     /// The clients' operations, in the order in which they were invoked.

@@ -7,7 +7,10 @@ pub(crate) mod log_evidence;
 pub(crate) mod log_safety;
 mod queries;
 pub(crate) mod relevance;
-#[allow(dead_code, reason = "only the `judge` crate reports what was checked")]
+#[allow(
+    dead_code,
+    reason = "only the `optimized-checkers` crate reports what was checked"
+)]
 pub(crate) mod rule_counts;
 pub(crate) mod terms;
 

@@ -49,7 +49,7 @@
 use super::normalized::Normalized;
 use super::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use super::recording::Recording;
-use lines::ServerState;
+use line_formats::ServerState;
 use record::{ClusterEvents, CommandStage, ServiceEvent, digest};
 use std::str::FromStr;
 use std::time::Duration;

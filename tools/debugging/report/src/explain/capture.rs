@@ -1,7 +1,7 @@
 //! Takes the [`Recording`] of a whole test.
 //!
-//! This is outside `analysis`, because the `judge` crate never calls it. rustc would still compile
-//! the public method there, and optimize all the code that it uses.
+//! This is outside `analysis`, because the `optimized-checkers` crate never calls it. rustc would
+//! still compile the public method there, and optimize all the code that it uses.
 
 use crate::analysis::coverage::Source;
 use crate::analysis::recording::Recording;

@@ -6,7 +6,7 @@ use crate::analysis::facts::Role;
 use crate::analysis::inference::Analysis;
 use crate::explain::client_requests;
 use crate::report_input::ReportInput;
-use lines::{LogLine, LogSource};
+use line_formats::{LogLine, LogSource};
 use record::{CommandStage, Focus, NetworkFaults, OpKind};
 use serde::Serialize;
 use std::collections::BTreeMap;

@@ -31,9 +31,9 @@ copy_artifacts() {
 }
 copy_artifacts || "$@" || exit
 
-# `judge` includes source files from another package. Cargo would record their absolute paths, which
-# differ for each submission, and would then rebuild the crate every time. Remove those files from
-# the dep-info. This is safe because the cache's key covers every file in the workspace.
+# `optimized-checkers` includes source files from another package. Cargo would record their absolute
+# paths, which differ for each submission, and would then rebuild the crate every time. Remove those
+# files from the dep-info. This is safe because the cache's key covers every file in the workspace.
 outside_package=' [^ ]*/src/\.\./\.\./[^ ]*'
 if grep -qs "$outside_package" "$out_dir/$artifact.d"; then
   filtered=$(sed "s|$outside_package||g" "$out_dir/$artifact.d") &&

@@ -5,7 +5,7 @@ use super::messages::MessageLog;
 use super::replay::{self, ReplayOutcome};
 use cluster::DiskCopy;
 use harness::{Diagnosis, Failure, FailureKind, record};
-use judge::{EntryPromise, TermPromise, VotePromise};
+use optimized_checkers::{EntryPromise, TermPromise, VotePromise};
 use std::time::Duration;
 
 /// A bug that an audit has found.

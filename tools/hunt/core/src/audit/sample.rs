@@ -1,7 +1,7 @@
 //! Chooses the copies of the persisted state that the audits try. Trying all would take too long.
 
 use cluster::{Action, DiskCopy, PersistedSize, Steps};
-use judge::{Circumstances, Promises};
+use optimized_checkers::{Circumstances, Promises};
 use rand::seq::SliceRandom;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;

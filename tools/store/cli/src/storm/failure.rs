@@ -3,7 +3,7 @@
 use crate::supervisor::{ClusterConfig, Notice, UnexpectedExit};
 use harness::record::{self, Focus};
 use history::History;
-use lines::{LogLine, ServerState};
+use line_formats::{LogLine, ServerState};
 use report::{Analysis, EventHistory, Recording, ReportInput};
 use std::sync::mpsc::Receiver;
 use std::time::Duration;

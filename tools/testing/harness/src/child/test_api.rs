@@ -4,7 +4,7 @@ use super::output::{unlimit_output, write_stdout};
 use super::{current_thread, ipc, lock_ignoring_poison};
 use crate::protocol::{ChildMessage, RunRequest, format_warning};
 use crate::terminal::wrap_message;
-use lines::PassedLine;
+use line_formats::PassedLine;
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 

@@ -1,7 +1,7 @@
 //! Collects the messages that a child sends, and decides which of its results counts.
 
 use crate::protocol::{self, ChildMessage};
-use lines::PassedLine;
+use line_formats::PassedLine;
 use record::actions::Steps;
 use report::{Artifacts, Failure};
 use std::time::Duration;

@@ -3,7 +3,7 @@
 use crate::clock::elapsed;
 use crate::log_buffer::LogBuffer;
 use crate::recording::lock;
-use lines::LogLine;
+use line_formats::LogLine;
 use std::sync::Mutex;
 use std::time::Duration;
 

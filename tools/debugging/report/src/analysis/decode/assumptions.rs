@@ -8,9 +8,9 @@ use crate::analysis::raft_rpc::RpcKind;
 /// A meaning that was inferred from values. A finding that depends on it must say so.
 #[derive(Clone)]
 pub(crate) struct Assumption {
-    #[allow(dead_code, reason = "only the `judge` crate reads it")]
+    #[allow(dead_code, reason = "only the `optimized-checkers` crate reads it")]
     pub(crate) kind: RpcKind,
-    #[allow(dead_code, reason = "only the `judge` crate reads it")]
+    #[allow(dead_code, reason = "only the `optimized-checkers` crate reads it")]
     pub(crate) meaning: Meaning,
     method: String,
     /// A clause such as "`era` is term".

@@ -16,7 +16,7 @@ pub(crate) struct DecodingGap {
     pub(crate) fix: Option<String>,
     /// Whether the gap affects only the replies' terms, or the meaning of at most half of the
     /// replies. Such a gap may prevent a diagnosis, but the safety checks still work.
-    #[allow(dead_code, reason = "only the `judge` crate reads it")]
+    #[allow(dead_code, reason = "only the `optimized-checkers` crate reads it")]
     pub(crate) is_minor: bool,
 }
 

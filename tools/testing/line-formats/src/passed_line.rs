@@ -6,7 +6,7 @@ use std::fmt;
 /// The summary line that a test prints when it passes, in the same format as the Go lab.
 ///
 /// ```
-/// use lines::PassedLine;
+/// use line_formats::PassedLine;
 ///
 /// let line = PassedLine {
 ///     seconds: 15.5,
