@@ -46,7 +46,9 @@ impl Encoding {
     #[track_caller]
     pub(crate) fn finish(&self, result: bincode::Result<()>) -> Result<(), Error> {
         let Serializer { payload, shape, .. } = &self.serializer;
-        result.map_err(|error| self.fail(Error::new(ErrorKind::Unsupported, error.to_string())))?;
+        result.map_err(|error| {
+            self.add_context(Error::new(ErrorKind::Unsupported, error.to_string()))
+        })?;
         if let Some(options) = tracking::options() {
             (options.observe)(&Conversion {
                 is_encoding: true,
@@ -66,7 +68,7 @@ impl Encoding {
     pub(crate) fn write_to(&self, writer: &mut dyn Write) -> Result<(), Error> {
         let payload = &self.serializer.payload;
         let mut buffer = [0; MAX_PREFIX_BYTES];
-        let fail = |error| self.fail(Error::from_io("writer", error));
+        let fail = |error| self.add_context(Error::from_io("writer", error));
         let prefix = stream::encode_prefix(payload.len(), &mut buffer);
         writer.write_all(prefix).map_err(fail)?;
         writer.write_all(payload).map_err(fail)
@@ -88,7 +90,7 @@ impl Encoding {
         (bytes, self.serializer.shape)
     }
 
-    fn fail(&self, error: Error) -> Error {
+    fn add_context(&self, error: Error) -> Error {
         error.with_action(&format!("encode {}", self.serializer.shape.type_name))
     }
 }
@@ -121,8 +123,8 @@ impl Decoding {
         match stream::strip_prefix(bytes) {
             Ok(payload) => Ok(payload),
             // A server's first state is empty, so that is no mistake.
-            Err(error) if bytes.is_empty() => Err(self.fail(error)),
-            Err(error) => Err(self.refuse(error)),
+            Err(error) if bytes.is_empty() => Err(self.add_context(error)),
+            Err(error) => Err(self.record_error(error)),
         }
     }
 
@@ -174,11 +176,11 @@ impl Decoding {
                 describer: result.is_ok().then_some(self.describer),
             });
         }
-        result.map_err(|error| self.refuse(note_other_writers(error, shapes)))
+        result.map_err(|error| self.record_error(note_other_writers(error, shapes)))
     }
 
     /// Adds the type and the position of the value to an error.
-    pub(crate) fn fail(&self, error: Error) -> Error {
+    pub(crate) fn add_context(&self, error: Error) -> Error {
         let mut action = format!("decode {}", self.type_name);
         if let Some(number) = self.value_number {
             action += &format!(" (value {number} of the stream)");
@@ -186,9 +188,9 @@ impl Decoding {
         error.with_action(&action)
     }
 
-    /// Like [`Self::fail`], but a test also shows the error if it fails later.
-    pub(crate) fn refuse(&self, error: Error) -> Error {
-        let error = self.fail(error);
+    /// Like [`Self::add_context`], but a test also shows the error if it fails later.
+    pub(crate) fn record_error(&self, error: Error) -> Error {
+        let error = self.add_context(error);
         tracking::record_refusal(self.caller, &error);
         error
     }

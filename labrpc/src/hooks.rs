@@ -12,15 +12,15 @@ use std::time::Duration;
 /// Each method runs on the thread where its event occurs. Only [`Hooks::before_call`] may block.
 pub trait Hooks: Sync {
     /// Called when a service registers a handler. `path` is the name of the handler's function.
-    fn offers(&self, _svc_meth: &str, _describers: Describers, _path: &'static str) {}
+    fn on_register(&self, _svc_meth: &str, _describers: Describers, _path: &'static str) {}
 
     /// Called when a request is sent. To follow the RPC, return an ID for it.
-    fn sends(&self, _request: Request<'_>) -> Option<u64> {
+    fn on_send(&self, _request: Request<'_>) -> Option<u64> {
         None
     }
 
     /// Called when the RPC with the ID `rpc` reaches a new stage.
-    fn happens(&self, _rpc: u64, _step: Step<'_>) {}
+    fn on_step(&self, _rpc: u64, _step: Step<'_>) {}
 
     /// Called before a call through the endpoint `end` encodes its arguments.
     fn before_call(&self, _end: &str, _attachment: Option<&Attachment>) {}

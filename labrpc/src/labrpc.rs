@@ -47,7 +47,7 @@ struct ReqMsg {
     reply_ch: Mutex<Option<ReplyCh>>,
 }
 
-/// Gives the caller its reply, or `None` if the RPC failed.
+/// Gives the caller its reply, or `None` if the RPC failed (Go: `chan replyMsg`).
 type ReplyCh = Box<dyn FnOnce(Option<TypedBytes>, EndingThread) + Send>;
 
 /// The thread on which a call ends.
@@ -55,10 +55,10 @@ type ReplyCh = Box<dyn FnOnce(Option<TypedBytes>, EndingThread) + Send>;
 enum EndingThread {
     /// The thread that ran the handler, which has nothing else left to do.
     Handler,
-    /// Another thread of labrpc, which holds no lock.
-    Own,
+    /// Another thread of labrpc.
+    HoldsNoLock,
     /// Any thread. It may hold a lock of the network or of the caller.
-    Any,
+    MayHoldLock,
 }
 
 /// A client's endpoint for sending RPCs to one server.
@@ -90,12 +90,13 @@ impl ClientEnd {
     /// request or the reply was lost, or if the server is down. In that case the handler may or may
     /// not have run.
     ///
-    /// You do not need your own timeout. A call always returns, unless the handler blocks forever
-    /// on a server that is still reachable.
+    /// You do not need your own timeout. A running server's call always returns, unless the handler
+    /// blocks forever on a server that is still reachable.
     ///
     /// # Panics
     ///
-    /// Panics if `reply` cannot hold the value that the handler fills in.
+    /// Panics if `args` cannot be encoded, which Go ignores. Also panics if `reply` cannot hold the
+    /// value that the handler fills in, where Go exits.
     #[track_caller]
     pub fn call<A: Serialize + ?Sized, R: DeserializeOwned>(
         &self,
@@ -239,8 +240,8 @@ impl Network {
 
     /// Shuts the network down, removes its servers, and waits for its timer thread to exit.
     ///
-    /// Pending calls fail immediately, and so do later ones. (In Go, pending calls time out by
-    /// themselves, within 7 s.)
+    /// Pending calls fail immediately, and later ones within 100 ms. (In Go, pending calls time out
+    /// by themselves, within 7 s.)
     pub fn cleanup(&self) {
         let mut wiring = self.state.mu.lock();
         wiring.done = true;
@@ -328,7 +329,7 @@ fn process_req(
     let Some(info) = read_endname_info(&end, &args) else {
         return fail_after_cleanup(end, reply_ch);
     };
-    let id = hooks().sends(Request {
+    let id = hooks().on_send(Request {
         end: &end.name,
         server: info.servername.as_deref(),
         svc_meth,
@@ -348,7 +349,8 @@ fn process_req(
 
     if !req.info.enabled || req.info.server.is_none() {
         // Simulate no reply and an eventual timeout. Long delays let Raft's tests check that a
-        // leader does not wait for one follower before it sends to the next.
+        // leader does not wait for one follower before it sends to the next. Unlike in Go, a
+        // crashed server's calls may fail sooner, to free their threads.
         let is_long = settings.long_delays && !req.end.retirement.claim_short_timeout();
         let limit_ms = if is_long { 7000 } else { 100 };
         let timeout = Duration::from_millis(rng.random_range(0..limit_ms));
@@ -387,7 +389,7 @@ fn process_req(
 /// every 100 ms whether the server is dead, and fails the call if it is.
 fn run_handler(req: Arc<ReqMsg>, args: TypedBytes) {
     if !req.end.net.timer.start_polling(&req) {
-        return req.fail(Failure::CutOff, EndingThread::Any);
+        return req.fail(Failure::CutOff, EndingThread::MayHoldLock);
     }
     let name = TaskName::Handler {
         server: req.info.servername.clone().unwrap_or_default(),
@@ -395,6 +397,7 @@ fn run_handler(req: Arc<ReqMsg>, args: TypedBytes) {
     };
     pool::spawn_own_task(name, req.info.server_thread_tag, move || {
         req.end.net.maybe_stall();
+        // Unlike in Go, the handler does not run if the server has been deleted and dropped.
         let Some(server) = req.info.server.as_ref().and_then(Weak::upgrade) else {
             return req.fail(Failure::CutOff, EndingThread::Handler);
         };
@@ -462,7 +465,7 @@ impl ReqMsg {
         self.finish(None, thread);
     }
 
-    /// An unreliable network loses one message in ten. A test may decide about the others.
+    /// An unreliable network loses one message in ten. A test may lose or delay further ones.
     fn choose_fate(&self, is_reply: bool) -> Fate {
         if self.info.settings.unreliable && rand::random_range(0..1000) < 100 {
             return Fate::Lost;
@@ -483,7 +486,7 @@ impl ReqMsg {
 
     fn report(&self, step: Step<'_>) {
         if let Some(id) = self.id {
-            hooks().happens(id, step);
+            hooks().on_step(id, step);
         }
     }
 }
@@ -493,12 +496,12 @@ impl Rpc for ReqMsg {
         let Some(delay) = delay else {
             let thread = match body {
                 Body::Reply(_) => EndingThread::Handler,
-                Body::Request(_) | Body::Failure(_) => EndingThread::Any,
+                Body::Request(_) | Body::Failure(_) => EndingThread::MayHoldLock,
             };
             return self.arrive(body, thread);
         };
         if !self.end.net.timer.schedule(delay, &self, body) {
-            self.fail(Failure::CutOff, EndingThread::Any);
+            self.fail(Failure::CutOff, EndingThread::MayHoldLock);
         }
     }
 
@@ -533,15 +536,15 @@ impl Operation for ReqMsg {
         let (is_reply, loss) = match body {
             Body::Request(_) => (false, Failure::RequestLost),
             Body::Reply(_) => (true, Failure::ReplyLost),
-            Body::Failure(_) => return self.arrive(body, EndingThread::Own),
+            Body::Failure(_) => return self.arrive(body, EndingThread::HoldsNoLock),
         };
         let fate = match self.end.net.faults.decide_arrivals.get().zip(self.id) {
             Some((decide, id)) => decide(&self.end.name, is_reply, id),
             None => Fate::Usual,
         };
         match fate {
-            Fate::Usual => self.arrive(body, EndingThread::Own),
-            Fate::Lost => self.fail(loss, EndingThread::Own),
+            Fate::Usual => self.arrive(body, EndingThread::HoldsNoLock),
+            Fate::Lost => self.fail(loss, EndingThread::HoldsNoLock),
             Fate::Late(delay) | Fate::GivenUp(delay) => self.deliver(body, Some(delay)),
         }
     }
@@ -555,14 +558,14 @@ impl Operation for ReqMsg {
     }
 
     fn abort(&self) {
-        self.fail(Failure::CutOff, EndingThread::Own);
+        self.fail(Failure::CutOff, EndingThread::HoldsNoLock);
     }
 }
 
 /// Fails the call if a hook drops its message, so that the caller does not wait forever.
 impl Drop for ReqMsg {
     fn drop(&mut self) {
-        self.finish(None, EndingThread::Any);
+        self.finish(None, EndingThread::MayHoldLock);
     }
 }
 
@@ -570,7 +573,7 @@ impl Drop for ReqMsg {
 fn fail_after_cleanup(end: Arc<Endpoint>, reply_ch: ReplyCh) {
     let throttle = end.net.throttle.clone();
     let is_throttled = throttle.count_call(&end.retirement);
-    let fail = move || end.wake_caller(reply_ch, None, EndingThread::Any);
+    let fail = move || end.wake_caller(reply_ch, None, EndingThread::MayHoldLock);
     if is_throttled {
         throttle.postpone(Box::new(fail));
     } else {
@@ -697,7 +700,7 @@ impl Server {
         }
     }
 
-    /// Adds a service to this server, and panics if it already has one with the same name.
+    /// Adds a service to this server, and panics if its name is taken. Go replaces the old one.
     pub fn add_service(&mut self, service: Service) {
         if let Some(other) = self.services.insert(service.name.clone(), service) {
             panic!("labrpc: the server has two services named {}", other.name);
@@ -816,7 +819,7 @@ impl Service {
         let receiver = receiver.clone();
         let svc_meth = format!("{}.{name}", self.name);
         let describers = Describers::for_types::<A, Reply>();
-        hooks().offers(&svc_meth, describers, type_name_of_val(&handler));
+        hooks().on_register(&svc_meth, describers, type_name_of_val(&handler));
         let dispatch: Handler = Box::new(move |svc_meth, args| {
             let args = args.decode().map_err(|error| {
                 let sent = args.type_name();

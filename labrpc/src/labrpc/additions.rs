@@ -107,7 +107,10 @@ impl ClientEnd {
                 let args = encode_args(svc_meth, args).into_bytes();
                 let wait_for_reply = transport.clone().send(svc_meth, args);
                 go(format!("waits for the reply of {svc_meth}"), move || {
-                    reply_ch(wait_for_reply().map(TypedBytes::from), EndingThread::Own);
+                    reply_ch(
+                        wait_for_reply().map(TypedBytes::from),
+                        EndingThread::HoldsNoLock,
+                    );
                 });
             }
         }
@@ -135,8 +138,8 @@ fn run_on_own_thread(reply_ch: ReplyCh) -> ReplyCh {
             hooks().set_thread_tag(own_tag);
         };
         match thread {
-            EndingThread::Any => go("closure of a failed go_to", run),
-            EndingThread::Handler | EndingThread::Own => run(),
+            EndingThread::MayHoldLock => go("closure of a failed go_to", run),
+            EndingThread::Handler | EndingThread::HoldsNoLock => run(),
         }
     })
 }

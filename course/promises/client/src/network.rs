@@ -47,7 +47,7 @@ static EARS: Ears = Ears {
 };
 
 impl Hooks for Ears {
-    fn offers(&self, svc_meth: &str, Describers { args, reply, .. }: Describers, _: &'static str) {
+    fn on_register(&self, svc_meth: &str, Describers { args, reply, .. }: Describers, _: &'static str) {
         if svc_meth == "Greeter.Greet" {
             let you = labgob::encode("you").unwrap();
             assert_eq!((args.describe(&you), reply.describe(&you)), (r#""you""#.to_string(), r#""you""#.to_string()));
@@ -55,12 +55,12 @@ impl Hooks for Ears {
         }
     }
 
-    fn sends(&self, Request { end, server, svc_meth, args }: Request<'_>) -> Option<u64> {
+    fn on_send(&self, Request { end, server, svc_meth, args }: Request<'_>) -> Option<u64> {
         assert!(!end.is_empty() && server != Some("") && svc_meth.contains('.') && !args.is_empty());
         Some(self.requests.fetch_add(1, Ordering::SeqCst))
     }
 
-    fn happens(&self, _: u64, step: Step<'_>) {
+    fn on_step(&self, _: u64, step: Step<'_>) {
         match step {
             Step::Answers(reply) => assert!(!reply.is_empty()),
             Step::Fails(

@@ -29,14 +29,14 @@ use std::time::Duration;
 
 /// Follows every RPC in this process. Its methods are those of [`Hooks`], and must not block.
 pub trait Observer: Sync {
-    /// See [`Hooks::offers`].
-    fn offers(&self, svc_meth: &str, describers: Describers, path: &'static str);
+    /// See [`Hooks::on_register`].
+    fn on_register(&self, svc_meth: &str, describers: Describers, path: &'static str);
 
-    /// Called when a request is sent. Returns the ID with which [`Observer::happens`] is called.
-    fn sends(&self, request: Request<'_>) -> u64;
+    /// Called when a request is sent. Returns the ID with which [`Observer::on_step`] is called.
+    fn on_send(&self, request: Request<'_>) -> u64;
 
-    /// See [`Hooks::happens`].
-    fn happens(&self, rpc: u64, step: Step<'_>);
+    /// See [`Hooks::on_step`].
+    fn on_step(&self, rpc: u64, step: Step<'_>);
 }
 
 /// The functions that tell whose code a thread runs. They must not block.
@@ -91,19 +91,19 @@ pub fn make_faulty_network() -> FaultyNetwork {
 }
 
 impl Hooks for Tools {
-    fn offers(&self, svc_meth: &str, describers: Describers, path: &'static str) {
+    fn on_register(&self, svc_meth: &str, describers: Describers, path: &'static str) {
         if let Some(observer) = self.observer.get() {
-            observer.offers(svc_meth, describers, path);
+            observer.on_register(svc_meth, describers, path);
         }
     }
 
-    fn sends(&self, request: Request<'_>) -> Option<u64> {
-        Some(self.observer.get()?.sends(request))
+    fn on_send(&self, request: Request<'_>) -> Option<u64> {
+        Some(self.observer.get()?.on_send(request))
     }
 
-    fn happens(&self, rpc: u64, step: Step<'_>) {
+    fn on_step(&self, rpc: u64, step: Step<'_>) {
         if let Some(observer) = self.observer.get() {
-            observer.happens(rpc, step);
+            observer.on_step(rpc, step);
         }
     }
 

@@ -35,12 +35,12 @@ struct Route {
 }
 
 impl Hooks for LastRpcs {
-    fn offers(&self, method: &str, handler: Describers, _path: &'static str) {
+    fn on_register(&self, method: &str, handler: Describers, _path: &'static str) {
         self.0.lock().handlers.insert(method.into(), handler);
     }
 
     /// Returns an ID whose low 16 bits are the route. The rest is the RPC's number on that route.
-    fn sends(&self, request: Request<'_>) -> Option<u64> {
+    fn on_send(&self, request: Request<'_>) -> Option<u64> {
         let (method, server) = (request.svc_meth, request.server.unwrap_or("?"));
         let routes = &mut self.0.lock().routes;
         let is_route = |route: &Route| route.server == server && route.method == method;
@@ -57,7 +57,7 @@ impl Hooks for LastRpcs {
         Some(route.sent << 16 | index as u64)
     }
 
-    fn happens(&self, id: u64, step: Step<'_>) {
+    fn on_step(&self, id: u64, step: Step<'_>) {
         let route = &mut self.0.lock().routes[usize::from(id as u16)];
         route.answered += u64::from(matches!(step, Step::Answers(_)));
         match step {
