@@ -96,8 +96,14 @@ function compareServer(server, truth, time) {
     return shown.commit === commit && shown.slots.every(isFrameTrue);
   });
   if (shown.role === "candidate") {
-    check("vote count", states, MAX_POLLED_LAG_MICROS, ({ votes }) =>
-      shown.progress.endsWith(` ${votes} of 5`),
+    // A candidate never logs its third vote, because that one makes it the leader.
+    const wins = states.some(({ value }) => value.role === "leader" && value.term === shown.term);
+    const shows = (votes) => shown.progress.endsWith(` ${votes} of 5`);
+    check(
+      "vote count",
+      states,
+      MAX_POLLED_LAG_MICROS,
+      ({ votes }) => shows(votes) || (wins && votes === 2 && shows(3)),
     );
   }
   const age = shown.progress.match(/heard (\d+) ms/)?.[1];
