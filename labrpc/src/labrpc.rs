@@ -20,7 +20,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::any::{type_name, type_name_of_val};
 use std::borrow::Borrow;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::panic::Location;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -684,7 +684,7 @@ impl Drop for Network {
 /// A set of services that share one address on the network, such as a key/value server and its Raft
 /// peer.
 pub struct Server {
-    services: BTreeMap<String, Service>,
+    services: Vec<Service>,
     count: AtomicUsize,
     /// The tag of the thread that created this server. Its handlers inherit the tag.
     thread_tag: usize,
@@ -694,7 +694,7 @@ impl Server {
     /// Creates a server with no services (Go: `MakeServer`).
     pub fn new() -> Server {
         Server {
-            services: BTreeMap::new(),
+            services: Vec::new(),
             count: AtomicUsize::new(0),
             thread_tag: hooks().thread_tag(),
         }
@@ -702,16 +702,23 @@ impl Server {
 
     /// Adds a service to this server, and panics if its name is taken. Go replaces the old one.
     pub fn add_service(&mut self, service: Service) {
-        if let Some(other) = self.services.insert(service.name.clone(), service) {
-            panic!("labrpc: the server has two services named {}", other.name);
-        }
+        let name = &service.name;
+        let is_taken = self.has_service(name);
+        assert!(
+            !is_taken,
+            "labrpc: the server has two services named {name}"
+        );
+        self.services.push(service);
+    }
+
+    fn has_service(&self, name: &str) -> bool {
+        self.services.iter().any(|service| service.name == name)
     }
 
     /// Runs the handler `svc_meth`. Fails if there is none, or if `args` has the wrong type.
     fn dispatch(&self, svc_meth: &str, args: &TypedBytes) -> Result<TypedBytes, String> {
         self.count.fetch_add(1, Ordering::Relaxed);
-        let mut services = self.services.values();
-        match services.find_map(|service| service.methods.get(svc_meth)) {
+        match self.services.iter().find_map(|one| one.find(svc_meth)) {
             Some(handler) => handler(svc_meth, args),
             None => Err(self.explain_unknown_handler(svc_meth)),
         }
@@ -721,7 +728,7 @@ impl Server {
         let mut help = String::new();
         let problem = match svc_meth.rsplit_once('.') {
             None => format!("{svc_meth:?} is not of the form \"Service.Method\""),
-            Some((service, method)) if self.services.contains_key(service) => {
+            Some((service, method)) if self.has_service(service) => {
                 help = format!(
                     "\n  help: unless the name is misspelled, register its handler in \
                      `fn service`:\n    .handler({method:?}, &self, Self::{})",
@@ -731,8 +738,8 @@ impl Server {
             }
             Some((service, _)) => format!("unknown service {service} in {svc_meth}"),
         };
-        let names = self.services.values().flat_map(|s| s.methods.keys());
-        let mut choices = Vec::from_iter(names.cloned()).join(", ");
+        let methods = self.services.iter().flat_map(|service| &service.methods);
+        let mut choices = Vec::from_iter(methods.map(|(name, _)| name.clone())).join(", ");
         if choices.is_empty() {
             choices += "none";
         }
@@ -768,8 +775,8 @@ fn to_snake_case(name: &str) -> String {
 /// `AppendEntries` of the service `Raft`.
 pub struct Service {
     name: String,
-    /// The handlers, by their full names.
-    methods: BTreeMap<String, Handler>,
+    /// The handlers, with their full names.
+    methods: Vec<(String, Handler)>,
 }
 
 /// Takes its own full name and the encoded arguments, and returns the encoded reply (Go:
@@ -794,7 +801,7 @@ impl Service {
     pub fn new(name: &str) -> Service {
         Service {
             name: name.to_string(),
-            methods: BTreeMap::new(),
+            methods: Vec::new(),
         }
     }
 
@@ -836,9 +843,19 @@ impl Service {
                 Err(error) => panic!("{svc_meth}: the reply cannot be encoded: {error}"),
             }
         });
-        if self.methods.insert(svc_meth.clone(), dispatch).is_some() {
+        self.add_handler(svc_meth, dispatch);
+        self
+    }
+
+    fn add_handler(&mut self, svc_meth: String, handler: Handler) {
+        if self.find(&svc_meth).is_some() {
             panic!("labrpc: the service has two handlers named {svc_meth}");
         }
-        self
+        self.methods.push((svc_meth, handler));
+    }
+
+    fn find(&self, svc_meth: &str) -> Option<&Handler> {
+        let (_, handler) = self.methods.iter().find(|(name, _)| name == svc_meth)?;
+        Some(handler)
     }
 }

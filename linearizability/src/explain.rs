@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use crate::linearizability::{Search, convert_operations, find_illegal};
+use crate::linearizability::{Search, convert_operations, find_illegal, sort_by_return};
 use crate::model::{CheckResult, Model, Operation};
 
 /// The result of [`explain_operations`].
@@ -65,8 +65,8 @@ fn to_violation<M: Model>(mut search: Search<'_, M>) -> Option<Violation> {
     for &id in &order {
         is_remaining[id] = false;
     }
-    let mut refused: Vec<usize> = (0..part.len()).filter(|&id| is_remaining[id]).collect();
-    refused.sort_by_key(|&id| part[id].ret);
+    let mut refused = sort_by_return(part);
+    refused.retain(|&id| is_remaining[id]);
     let first_return = part[*refused.first()?].ret;
     refused.retain(|&id| part[id].call <= first_return);
     Some(Violation {

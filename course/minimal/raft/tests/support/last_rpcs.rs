@@ -3,7 +3,6 @@
 use super::harness::elapsed;
 use labrpc::{Describers, Failure, Request, Step, hooks::Hooks};
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const MAX_LINES: usize = 30;
@@ -16,7 +15,7 @@ pub struct LastRpcs(Mutex<Traffic>);
 
 #[derive(Clone, Default)]
 struct Traffic {
-    handlers: BTreeMap<String, Describers>,
+    handlers: Vec<(String, Describers)>,
     routes: Vec<Route>,
 }
 
@@ -36,7 +35,9 @@ struct Route {
 
 impl Hooks for LastRpcs {
     fn on_register(&self, method: &str, handler: Describers, _path: &'static str) {
-        self.0.lock().handlers.insert(method.into(), handler);
+        let handlers = &mut self.0.lock().handlers;
+        handlers.retain(|(name, _)| name != method);
+        handlers.push((method.into(), handler));
     }
 
     /// Returns an ID whose low 16 bits are the route. The rest is the RPC's number on that route.
@@ -80,7 +81,7 @@ impl LastRpcs {
 
 impl Traffic {
     fn describe(&self, max_rows: usize) -> String {
-        let servers = BTreeSet::from_iter(self.routes.iter().map(|route| &*route.server));
+        let servers = sort_distinct(self.routes.iter().map(|route| &*route.server));
         if servers.is_empty() {
             return format!("No RPC was sent in {} s.\n", seconds(elapsed()));
         }
@@ -95,7 +96,7 @@ impl Traffic {
         text += &tabulate("", &|server| Some(format!("server {server}")));
         let mut tasks = labrpc::running();
         tasks.retain(|task| task.elapsed.as_secs() >= 1);
-        for method in BTreeSet::from_iter(self.routes.iter().map(|route| &*route.method)) {
+        for method in sort_distinct(self.routes.iter().map(|route| &*route.method)) {
             let mut routes = Vec::from_iter(self.routes.iter().filter(|r| r.method == method));
             text += &tabulate(method, &|server| {
                 let route = routes.iter().find(|route| route.server == server)?;
@@ -113,15 +114,16 @@ impl Traffic {
             }
 
             // Servers with the same messages share a row. The newest row comes first.
-            routes.sort_by_key(|route| std::cmp::Reverse(route.time));
             for _ in 0..max_rows {
-                let Some(&last) = routes.first() else { break };
+                let Some(&last) = routes.iter().max_by_key(|route| route.time) else {
+                    break;
+                };
                 let messages = self.describe_messages(last);
                 let is_same = |route: &mut &Route| self.describe_messages(route) == messages;
                 let same = Vec::from_iter(routes.extract_if(.., is_same));
-                let names = BTreeSet::from_iter(same.iter().map(|route| &*route.server));
-                let names = Vec::from_iter(names).join(",");
-                let mut times = vec![seconds(same[same.len() - 1].time), seconds(last.time)];
+                let names = sort_distinct(same.iter().map(|route| &*route.server)).join(",");
+                let first_time = same.iter().map(|route| route.time).min();
+                let mut times = vec![seconds(first_time.unwrap_or_default()), seconds(last.time)];
                 times.dedup();
                 let times = times.join("-");
                 text += &wrap(&format!("  to {names} at {times} s: {messages}"));
@@ -136,7 +138,8 @@ impl Traffic {
     fn describe_messages(&self, route: &Route) -> String {
         // A handler accepts some types besides its own, but only its reply proves that.
         let accepts = |one: &&Describers| one.args_type == route.args_type || route.reply.is_some();
-        let handler = self.handlers.get(&route.method).filter(accepts);
+        let handler = self.handlers.iter().find(|(name, _)| *name == route.method);
+        let handler = handler.map(|(_, handler)| handler).filter(accepts);
         let args = handler.map(|handler| shorten(handler.args.describe(&route.args)));
         let args = args.unwrap_or(format!("a value of type {}", route.args_type));
         match (handler.zip(route.reply.as_ref()), route.failure) {
@@ -145,6 +148,17 @@ impl Traffic {
             (None, None) => format!("{args} -> no reply yet"),
         }
     }
+}
+
+/// A `BTreeSet` would do this too, but it takes much longer to compile.
+fn sort_distinct<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    let mut sorted = Vec::new();
+    for name in names {
+        if let Err(position) = sorted.binary_search(&name) {
+            sorted.insert(position, name);
+        }
+    }
+    sorted
 }
 
 fn seconds(time: Duration) -> String {
