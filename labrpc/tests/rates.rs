@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
 
-const CALL_COUNT: usize = 100_000;
+const CALL_COUNT: usize = 300_000;
 
 /// The delay of each message on one network, in milliseconds.
 #[derive(Default)]
@@ -53,11 +53,11 @@ fn measure(configure: impl FnOnce(&Network)) -> Delays {
     std::mem::take(&mut *delays.lock())
 }
 
-/// Asserts that `hits` in `total` is within 0.8 percentage points of `rate`. In these tests, that
+/// Asserts that `hits` in `total` is within 0.5 percentage points of `rate`. In these tests, that
 /// is more than five standard deviations.
 fn assert_rate(hits: usize, total: usize, rate: f64) {
     let measured = hits as f64 / total as f64;
-    assert!((measured - rate).abs() < 0.008, "{measured}, not {rate}");
+    assert!((measured - rate).abs() < 0.005, "{measured}, not {rate}");
 }
 
 /// Asserts that the delays stay within `min..=max`, come near both, and have about this mean.
