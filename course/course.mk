@@ -32,15 +32,14 @@ help-course: help-students
 	@echo "  make soak              Run the long random checks with new seeds, and arm-check (hours)."
 	@echo
 	@echo "For maintainers: benchmarks (see course/docs/performance.md)"
-	@echo "  make bench             Measure the libraries, and compare the tools with BASE=commit."
+	@echo "  make bench             Compare the speed of the libraries and the tools with BASE=commit."
 	@echo "  make memory            Run make cost with and without snapshots."
 	@echo "  make compare           Also benchmarks: PART=rpc or ops against Go, and PART=store"
 	@echo "                         against etcd and Redis. MODEL_ANSWER=1 runs the model answer against Go."
-	@echo "  make bench-porcupine   Compare the linearizability checker with PORCUPINE=path (3 min)."
 
 .PHONY: help-course lab2.tar lab3.tar rubric assessment gradescope open
 .PHONY: starter-check handin-check page-check systems-check arm-check e2e gradescope-check
-.PHONY: gallery mutants right full-check soak bench memory bench-porcupine
+.PHONY: gallery mutants right full-check soak bench memory
 
 # `deprecated_in_future` finds a deprecation before any release of Rust warns about it.
 STRICT_LINTS = $(addprefix -D ,warnings deprecated_in_future missing_docs rust_2018_idioms \
@@ -133,14 +132,10 @@ full-check:
 soak:
 	FIRST_SEED=$(or $(LAB_SEED),$(shell date +%s)) HUNT=10 course/check $(SOAK_CHECKS) 'right/*' wire-formats grader
 
-bench-porcupine:
-	@$(QUIET_CARGO) run --release --package bench -- porcupine "$(PORCUPINE)"
-
 ifeq ($(PART),store)
 RUN_COMPARISON = $(if $(call IS_ON,MODEL_ANSWER),$(error \
   PART=store runs only the solution in raft and kvraft. Omit MODEL_ANSWER),@course/maintainers/benchmarks/store $(COMPARE))
 endif
 
 bench:
-	$(QUIET_CARGO) run --release --package bench
 	BASE="$(BASE)" course/maintainers/benchmarks/speed

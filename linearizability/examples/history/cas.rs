@@ -1,4 +1,4 @@
-//! The model of one compare-and-set register. The checker's tests and benchmarks use it too.
+//! The model of one compare-and-set register. The checker's tests use it too.
 
 use linearizability::{Kind, Model};
 
