@@ -24,7 +24,7 @@ The exit code is 1 if a check fails, and otherwise 2 if one cannot run on this m
 
 const SURVEY_HELP: &str = "\
 Variables:
-  SEEDS=N       The number of seeds, for diagnoses, styles, grades (default: 10) and costs (3)
+  SEEDS=N       The number of seeds, for diagnoses and styles (default: 10) and costs (3)
   FIRST_SEED=N  The first seed, for diagnoses and styles (default: 1)
   SECONDS_PER_HUNT=N
                 The time limit of each hunt, for diagnoses, generated and styles (default: 60)
@@ -49,7 +49,7 @@ pub enum Command {
     /// Runs checks of the lab itself: its tests, its grader, its handout and its compatibility
     #[command(override_usage = "course/check [OPTIONS] [NAME]...", after_help = CHECK_HELP)]
     Check(CheckOptions),
-    /// Applies, packs and measures the solutions in course/
+    /// Applies and measures the solutions in course/
     #[command(override_usage = "course/maintainers/survey <COMMAND>", after_help = SURVEY_HELP)]
     Survey {
         #[command(subcommand)]
@@ -114,18 +114,10 @@ pub enum SurveyCommand {
     Generated(GeneratedOptions),
     /// Prints whether each mutant gets its expected diagnosis in each style
     Styles { names: Vec<String> },
-    /// Prints how many seeds of Lab 3A's tests each mutant passes
-    Grades { names: Vec<String> },
     /// Measures the correct solutions. If all are measured, rewrites tools/cost/core/ranges
     Costs { names: Vec<String> },
     /// Applies a solution, such as right/model, to the workspace in the current folder
     Change { solution: String },
-    /// Packs a solution as a submission for a part of the lab
-    Pack {
-        solution: String,
-        file: PathBuf,
-        part: Option<String>,
-    },
     /// Takes a screenshot of the failure report for the first seed with which a test fails
     Draw(DrawOptions),
 }

@@ -83,23 +83,10 @@ fn survey(repository: &Repository, command: SurveyCommand) -> Result<Outcome> {
         SurveyCommand::Diagnoses { names } => surveys::diagnoses::run(repository, &names),
         SurveyCommand::Generated(options) => surveys::generated::run(repository, &options),
         SurveyCommand::Styles { names } => surveys::styles::run(repository, &names),
-        SurveyCommand::Grades { names } => surveys::grades::run(repository, &names),
         SurveyCommand::Costs { names } => surveys::costs::run(repository, &names),
         SurveyCommand::Change { solution } => {
             workspace::apply_in_current_folder(repository, &solution)?;
             Ok(Outcome::Passed)
-        }
-        SurveyCommand::Pack {
-            solution,
-            file,
-            part,
-        } => {
-            let solution = repository.solution(&solution)?;
-            let archive = std::path::absolute(file)?;
-            runner::run_task(repository, |context| {
-                workspace::enter_copy(context, solution)?;
-                lab_tools::pack_submission(context, &archive, &part.unwrap_or_default())
-            })
         }
         SurveyCommand::Draw(options) => surveys::draw::run(repository, &options),
     }

@@ -5,7 +5,6 @@ pub mod costs;
 pub mod diagnoses;
 pub mod draw;
 pub mod generated;
-pub mod grades;
 pub mod styles;
 pub mod times;
 
