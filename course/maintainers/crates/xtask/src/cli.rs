@@ -24,10 +24,10 @@ The exit code is 1 if a check fails, and otherwise 2 if one cannot run on this m
 
 const SURVEY_HELP: &str = "\
 Variables:
-  SEEDS=N       The number of seeds, for diagnoses and styles (default: 10) and costs (3)
-  FIRST_SEED=N  The first seed, for diagnoses and styles (default: 1)
+  SEEDS=N       The number of seeds, for styles (default: 10) and costs (3)
+  FIRST_SEED=N  The first seed, for styles (default: 1)
   SECONDS_PER_HUNT=N
-                The time limit of each hunt, for diagnoses, generated and styles (default: 60)
+                The time limit of each hunt, for generated and styles (default: 60)
   STYLES=NAMES  The wire formats and the solutions in course/right, for styles (default: all)
   RUNS=N        The number of runs for each mutant, for times (default: 1000)
   SHARES=TEXT   The weight of each fault, alone and combined with others, for times. An example is
@@ -108,8 +108,6 @@ impl CheckOptions {
 pub enum SurveyCommand {
     /// Prints how often the hunt catches each mutant, and which checker diagnoses it
     Times { names: Vec<String> },
-    /// Prints whether each mutant gets its expected diagnosis, and saves the messages
-    Diagnoses { names: Vec<String> },
     /// Generates mutants of the model answer, and checks their failures against the true state
     Generated(GeneratedOptions),
     /// Prints whether each mutant gets its expected diagnosis in each style

@@ -26,7 +26,7 @@ pub struct Failure {
     pub headline: String,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq)]
 pub enum Verdict {
     /// The diagnosis matches the mutant's `Why` header. If there is no diagnosis, the first lines
     /// of the failure match it, for example because they show where a thread panicked.
@@ -35,7 +35,6 @@ pub enum Verdict {
     Undiagnosed,
     /// The diagnosis does not match the header, or it blames a file that the mutant leaves alone.
     Unexpected,
-    DidNotFail,
 }
 
 impl Verdict {
@@ -55,7 +54,6 @@ impl fmt::Display for Verdict {
             Verdict::Right => "right",
             Verdict::Undiagnosed => "none",
             Verdict::Unexpected => "unexpected",
-            Verdict::DidNotFail => "did not fail",
         })
     }
 }
@@ -93,9 +91,23 @@ impl Failure {
     }
 }
 
+/// Like [`find_failure`], and saves the message as `target/diagnoses/NAME.txt`, for you to read as
+/// a student would.
+pub fn find_and_save_failure(
+    context: &Context<'_>,
+    mutant: &Solution,
+    name: &str,
+) -> Result<Option<Failure>> {
+    let failure = find_failure(context, mutant)?;
+    let message = failure.as_ref().map_or("", |failure| &failure.message.text);
+    let path = context.root.join(format!("target/diagnoses/{name}.txt"));
+    context.shell.write_file(path, message)?;
+    Ok(failure)
+}
+
 /// Makes the mutant in the current folder fail as a student would see it: in a simulation of one of
 /// its listed tests, or else in a hunt. A mutant with a `Hunt` header is only hunted.
-pub fn find_failure(context: &Context<'_>, mutant: &Solution) -> Result<Option<Failure>> {
+fn find_failure(context: &Context<'_>, mutant: &Solution) -> Result<Option<Failure>> {
     // The reference solution leaks no threads, so a leak counts as catching the mutant.
     context.shell.set_var("LAB_STRICT", "1");
     let is_2d = mutant.tests.iter().any(|test| test.name.ends_with("_2d"));

@@ -80,7 +80,6 @@ fn check(repository: &Repository, options: &CheckOptions) -> Result<Outcome> {
 fn survey(repository: &Repository, command: SurveyCommand) -> Result<Outcome> {
     match command {
         SurveyCommand::Times { names } => surveys::times::run(repository, &names),
-        SurveyCommand::Diagnoses { names } => surveys::diagnoses::run(repository, &names),
         SurveyCommand::Generated(options) => surveys::generated::run(repository, &options),
         SurveyCommand::Styles { names } => surveys::styles::run(repository, &names),
         SurveyCommand::Costs { names } => surveys::costs::run(repository, &names),

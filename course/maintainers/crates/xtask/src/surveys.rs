@@ -2,7 +2,6 @@
 //! tables.
 
 pub mod costs;
-pub mod diagnoses;
 pub mod draw;
 pub mod generated;
 pub mod styles;

@@ -2,7 +2,7 @@
 
 use crate::case::{ListedTest, Solution};
 use crate::context::Context;
-use crate::failure::{Failure, STRATEGIES, find_failure, run_replay_command};
+use crate::failure::{Failure, STRATEGIES, find_and_save_failure, run_replay_command};
 use crate::lab_tools::{
     QUICK_BUILD, compile_tests, failed_tests, has_failing_test, with_simulation,
 };
@@ -15,7 +15,7 @@ const REAL_TIME_ROUNDS: usize = 3;
 const REAL_TIME_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub fn check(context: &Context<'_>, mutant: &Solution) -> Result<()> {
-    let Some(failure) = find_failure(context, mutant)? else {
+    let Some(failure) = find_and_save_failure(context, mutant, mutant.short_name())? else {
         bail!("the mutant was not caught");
     };
     let catcher = failure.test.as_deref().unwrap_or("the hunt");

@@ -1,12 +1,11 @@
 //! `course/maintainers/survey styles` crosses mutants with styles, and judges the diagnosis of each
 //! pair. A style is a wire format, or a correct solution such as `right/pre-vote`.
 
-use super::diagnoses::judge;
 use super::{measure_each, select_mutants};
 use crate::case::{Base, Solution};
 use crate::checks::wire_formats::{WIRE_FORMATS, install_adapters};
 use crate::context::{Context, Repository};
-use crate::failure::Verdict;
+use crate::failure::{Verdict, find_and_save_failure};
 use crate::runner::Outcome;
 use crate::workspace::{apply_diff, disable_own_assertions, enter_copy};
 use anyhow::{Result, bail};
@@ -19,10 +18,27 @@ struct Styles<'a> {
     solutions: Vec<&'a Solution>,
 }
 
+/// The result of one mutant in one style.
 struct Pair {
     verdict: String,
     /// Whether the pair has the expected result. `None` if it has no result to judge.
     is_expected: Option<bool>,
+}
+
+impl Pair {
+    fn new(verdict: impl ToString, is_expected: Option<bool>) -> Pair {
+        Pair {
+            verdict: verdict.to_string(),
+            is_expected,
+        }
+    }
+
+    /// Prints the pair's row of the table, and returns the pair.
+    fn report(self, mutant: &Solution, style: &str, diagnosis: &str) -> Pair {
+        let name = mutant.short_name();
+        println!("| `{name}` | `{style}` | {diagnosis} | {} |", self.verdict);
+        self
+    }
 }
 
 pub fn run(repository: &Repository, names: &[String]) -> Result<Outcome> {
@@ -107,12 +123,7 @@ fn judge_in_solution(context: &Context<'_>, mutant: &Solution, style: &Solution)
     if has_own_base || apply_diff(&context.shell, mutant).is_err() || !try_to_compile(context)? {
         return Ok(skip_pair(mutant, &style.name));
     }
-    let mut pair = judge_pair(context, mutant, &style.name)?;
-    // The change that breaks one solution may be harmless in another.
-    if pair.verdict == Verdict::DidNotFail.to_string() {
-        pair.is_expected = None;
-    }
-    Ok(pair)
+    judge_pair(context, mutant, &style.name)
 }
 
 /// Builds the solution in the current folder, and returns whether it compiles.
@@ -122,33 +133,27 @@ fn try_to_compile(context: &Context<'_>) -> Result<bool> {
 }
 
 fn judge_pair(context: &Context<'_>, mutant: &Solution, style: &str) -> Result<Pair> {
-    let name = mutant.short_name();
-    let file_stem = format!("{name}.{}", style.replace('/', "-"));
-    let judgment = judge(context, mutant, &file_stem)?;
-    let pair = if judgment.verdict == Verdict::Undiagnosed && judgment.has_unreadable_rpcs {
-        Pair {
-            verdict: "could not check".to_string(),
-            is_expected: None,
-        }
-    } else {
-        Pair {
-            verdict: judgment.verdict.to_string(),
-            is_expected: Some(judgment.is_expected),
-        }
+    let name = format!("{}.{}", mutant.short_name(), style.replace('/', "-"));
+    let Some(failure) = find_and_save_failure(context, mutant, &name)? else {
+        // The change that breaks one solution may be harmless in another, but a wire format does
+        // not change what a solution does.
+        let is_expected = WIRE_FORMATS.contains(&style).then_some(false);
+        return Ok(Pair::new("did not fail", is_expected).report(mutant, style, ""));
     };
-    println!(
-        "| `{name}` | `{style}` | {} | {} |",
-        judgment.diagnosis, pair.verdict
-    );
-    Ok(pair)
+    let verdict = failure.judge(mutant)?;
+    let has_unreadable_rpcs = failure
+        .message
+        .text
+        .contains("\nSome RPCs are partly unclear");
+    let pair = if verdict == Verdict::Undiagnosed && has_unreadable_rpcs {
+        Pair::new("could not check", None)
+    } else {
+        Pair::new(verdict, Some(verdict.is_expected_for(mutant)))
+    };
+    Ok(pair.report(mutant, style, failure.diagnosis().unwrap_or_default()))
 }
 
 /// Reports a pair whose two changes conflict.
 fn skip_pair(mutant: &Solution, style: &str) -> Pair {
-    let verdict = "does not apply".to_string();
-    println!("| `{}` | `{style}` |  | {verdict} |", mutant.short_name());
-    Pair {
-        verdict,
-        is_expected: None,
-    }
+    Pair::new("does not apply", None).report(mutant, style, "")
 }

@@ -87,12 +87,25 @@ fn the_replay_command_of_a_mutant_must_fail() {
 }
 
 #[test]
+fn the_message_of_a_mutant_is_saved_even_if_its_diagnosis_is_unexpected() {
+    let repository = repository_with_tests();
+    check_mutant(&repository, "Run: raft test_catches").assert_fails("expected no diagnosis");
+    let message = std::fs::read_to_string(repository.path().join("target/diagnoses/bug.txt"));
+    assert!(message.unwrap().contains("Why: double vote"));
+}
+
+#[test]
 fn a_survey_fails_if_it_misses_an_expected_diagnosis() {
     let repository = repository_with_tests();
+    repository.write_script("course/maintainers/checks/wire-formats/adapt", "true");
     check_mutant(&repository, "Run: raft test_catches\nWhy: double");
-    repository.run("survey diagnoses").assert_passes();
+    repository.run("survey styles").assert_passes();
     check_mutant(&repository, "Run: raft test_catches\nWhy: lost entry");
-    repository.run("survey diagnoses").assert_fails("0% of");
+    repository.run("survey styles").assert_fails("unexpected");
+    check_mutant(&repository, "Run: raft test_misses\nWhy: double");
+    repository
+        .run("survey styles")
+        .assert_fails("10 did not fail");
 }
 
 #[test]
