@@ -3,6 +3,7 @@
 use crate::case::{self, Base, Script, Solution, Step};
 use crate::checks::{self, FUNCTION_CHECKS};
 use crate::context::{Context, Repository};
+use crate::output::compile_regex;
 use anyhow::{Context as _, Result, bail, ensure};
 use regex_lite::Regex;
 
@@ -109,22 +110,9 @@ impl<'a> Catalog<'a> {
     }
 }
 
-/// Compiles a glob that must match the feature, the rest of the name, or both.
+/// Compiles a glob that must match the feature, the rest of the name, or both. Its only wildcard is
+/// `*`.
 fn compile_glob(glob: &str) -> Result<Regex> {
-    let mut pattern = String::new();
-    let mut is_in_class = false;
-    for character in glob.chars() {
-        match character {
-            '[' | ']' => {
-                is_in_class = character == '[';
-                pattern.push(character);
-            }
-            '!' if is_in_class && pattern.ends_with('[') => pattern.push('^'),
-            _ if is_in_class => pattern.push(character),
-            '*' => pattern.push_str(".*"),
-            '?' => pattern.push('.'),
-            _ => pattern.push_str(&regex_lite::escape(&character.to_string())),
-        }
-    }
-    Regex::new(&format!("(^|/){pattern}(/|$)")).with_context(|| format!("invalid glob \"{glob}\""))
+    let pattern = regex_lite::escape(glob).replace(r"\*", ".*");
+    compile_regex(&format!("(^|/){pattern}(/|$)"))
 }

@@ -15,10 +15,7 @@ Variables:
   TIME=simulated      Grade only in simulated time (grader, autolab). A few checks of the grader
                       then fail, because they expect a result from real time
   PART=2A             Grade another part than 3A (autolab/e2e)
-  PATTERN=REGEX       Run these tests on the starter code (starter/tests)
   DOCKER=real         Use Docker instead of its stand-in, which needs root
-  KEEP_IMAGES=1       Keep the stand-in's images for a later check
-  CACHE_FROM=lab3     Start with the build cache of this image (autolab/gradescope)
 
 The exit code is 1 if a check fails, and otherwise 2 if one cannot run on this machine.";
 

@@ -20,10 +20,7 @@ pub struct Settings {
     pub grading_time: Option<String>,
     pub part: Option<String>,
     pub lab: Option<String>,
-    pub starter_tests: Option<String>,
     pub uses_real_docker: bool,
-    pub keeps_images: bool,
-    pub cache_image: Option<String>,
     pub cargo: String,
 }
 
@@ -52,10 +49,7 @@ impl Settings {
             grading_time: read_text("TIME"),
             part: read_text("PART"),
             lab: read_text("LAB"),
-            starter_tests: read_text("PATTERN"),
             uses_real_docker: read_text("DOCKER").as_deref() == Some("real"),
-            keeps_images: read_yes_or_no("KEEP_IMAGES")?,
-            cache_image: read_text("CACHE_FROM"),
             cargo: read_text("CARGO").unwrap_or_else(|| "cargo".to_string()),
         })
     }
@@ -85,14 +79,5 @@ fn read_seed(name: &str) -> Result<Option<u64>> {
         Ok(0) => Ok(None),
         Ok(seed) => Ok(Some(seed)),
         Err(_) => bail!("{name}={value} is invalid. Use a positive integer."),
-    }
-}
-
-fn read_yes_or_no(name: &str) -> Result<bool> {
-    let value = read_text(name).unwrap_or_default();
-    match value.to_lowercase().as_str() {
-        "1" | "true" | "yes" | "y" | "on" => Ok(true),
-        "" | "0" | "false" | "no" | "n" | "off" => Ok(false),
-        _ => bail!("{name}={value}: expected 1, or 0 to turn it off"),
     }
 }

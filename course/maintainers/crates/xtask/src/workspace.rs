@@ -281,9 +281,7 @@ pub fn use_mock_docker(context: &Context<'_>) -> Result<()> {
     let path = context.shell.var_os("PATH").unwrap_or_default();
     folders.extend(env::split_paths(&path));
     context.shell.set_var("PATH", env::join_paths(folders)?);
-    if !context.settings.keeps_images {
-        let images = context.root.join("target/mock-docker/images");
-        context.on_exit(move || Ok(Shell::new()?.remove_path(images)?));
-    }
+    let images = context.root.join("target/mock-docker/images");
+    context.on_exit(move || Ok(Shell::new()?.remove_path(images)?));
     Ok(())
 }

@@ -23,6 +23,14 @@ const DEFAULT_IMAGE_JOBS: [&str; 6] = [
 const CONCURRENT_JOBS: usize = 2;
 const JOB_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
+const GRADESCOPE_DOCKERFILE: &str = "\
+FROM debian:bookworm-slim
+COPY source/* /autograder/source/
+RUN cp /autograder/source/run_autograder /autograder/run_autograder
+RUN /autograder/source/setup.sh
+WORKDIR /autograder
+";
+
 /// An unpacked assessment whose image has been built.
 struct Assessment {
     folder: PathBuf,
@@ -261,15 +269,7 @@ fn build_gradescope_image(context: &Context<'_>, part: &str) -> Result<()> {
     let folder = context.scratch.join("gradescope-image");
     let source = shell.create_dir(folder.join("source"))?;
     context.run(cmd!(shell, "bsdtar -xf {name}-gradescope.zip -C {source}"))?;
-    let mut dockerfile = "FROM debian:bookworm-slim\n".to_string();
-    if let Some(image) = &context.settings.cache_image {
-        dockerfile += &format!("COPY --from={image} /opt/lab3/cache /opt/lab3/cache/\n");
-    }
-    dockerfile += "COPY source/* /autograder/source/\n\
-                   RUN cp /autograder/source/run_autograder /autograder/run_autograder\n\
-                   RUN /autograder/source/setup.sh\n\
-                   WORKDIR /autograder\n";
-    shell.write_file(folder.join("Dockerfile"), dockerfile)?;
+    shell.write_file(folder.join("Dockerfile"), GRADESCOPE_DOCKERFILE)?;
     context.run(cmd!(shell, "docker build -t gradescope {folder}"))?;
     Ok(())
 }

@@ -15,7 +15,8 @@ use std::time::{Duration, Instant};
 use xshell::cmd;
 
 const HANDOUT: &str = "handin/untouched";
-const DEFAULT_TESTS: &str = "3[ab]$|test_initial_election_2a|test_basic_agree_2b";
+/// Matches the tests that run on the starter code.
+const STARTER_TESTS: &str = "3[ab]$|test_initial_election_2a|test_basic_agree_2b";
 /// A shorter line of a solution can occur elsewhere by chance.
 const MIN_LEAKED_LINE_CHARS: usize = 50;
 const MAX_LINES_OF_MAKE_NEXT: usize = 50;
@@ -227,8 +228,7 @@ pub fn check_tests_fail_cleanly(context: &Context<'_>) -> Result<()> {
     // Clippy has already checked that the tools' tests compile.
     compile_tests(context, &["-p", "raft", "-p", "kvraft"])?;
 
-    let pattern = context.settings.starter_tests.as_deref();
-    let regex = compile_regex(pattern.unwrap_or(DEFAULT_TESTS))?;
+    let regex = compile_regex(STARTER_TESTS)?;
     let mut tests = Vec::new();
     for package in ["raft", "kvraft"] {
         for test in list_tests(context, &["-p", package, "--test", "test_test"])? {
