@@ -66,7 +66,7 @@ handin-check:
 	course/check handin
 
 systems-check:
-	CARGO="$(CARGO)" course/check --of platforms macos musl aarch64 oldest-rust
+	CARGO="$(CARGO)" course/check $(addprefix platforms/,macos musl aarch64 oldest-rust)
 
 arm-check:
 	course/check 'platforms/arm-*'
@@ -110,17 +110,17 @@ e2e:
 	course/check autolab/e2e
 
 gallery:
-	course/check --of grader
+	course/check 'grader/*'
 
 memory:
 	@$(MAKE) --no-print-directory cost LAB=3B
 	@$(MAKE) --no-print-directory cost LAB=3A
 
 mutants:
-	course/check --of mutants
+	course/check 'mutants/*'
 
 right:
-	course/check --of right
+	course/check 'right/*'
 
 # Each of the six long checks has a short version in CI or in the full check.
 SOAK_CHECKS = tests/switches tests/planted-bugs hunt/ten-minutes class/evenings \
