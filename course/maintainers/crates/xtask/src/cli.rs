@@ -1,6 +1,5 @@
 //! The command line.
 
-use anyhow::{Result, ensure};
 use clap::{Args, Parser, Subcommand};
 use std::path::PathBuf;
 
@@ -59,7 +58,7 @@ pub enum Command {
     },
 }
 
-#[derive(Args, Default)]
+#[derive(Args)]
 pub struct CheckOptions {
     /// List the checks instead of running them
     #[arg(long)]
@@ -70,35 +69,12 @@ pub struct CheckOptions {
     /// Skip the checks that have passed with --resume on this commit, with the same settings
     #[arg(long)]
     pub resume: bool,
-    /// Select only among the checks of this feature
-    #[arg(long, value_name = "FEATURE")]
-    pub of: Option<String>,
     /// Leave out the checks with these names
     #[arg(long, value_name = "NAME", num_args = 1..)]
     pub except: Vec<String>,
     /// A full name such as grader/deadlock, either half of one, or a glob such as 'grader/lab2-*'
     #[arg(value_name = "NAME")]
     pub names: Vec<String>,
-}
-
-impl CheckOptions {
-    /// Returns the patterns that select the checks.
-    pub fn patterns(&self) -> Result<Vec<String>> {
-        let mut patterns = self.names.clone();
-        if patterns.is_empty() {
-            ensure!(
-                self.list || self.of.is_some(),
-                "name at least one check. Run course/check --list to see them all."
-            );
-            patterns.push("*".to_string());
-        }
-        if let Some(feature) = &self.of {
-            for pattern in &mut patterns {
-                *pattern = format!("{feature}/{pattern}");
-            }
-        }
-        Ok(patterns)
-    }
 }
 
 #[derive(Subcommand)]

@@ -23,7 +23,7 @@ mod stopwatch;
 mod surveys;
 mod workspace;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use catalog::Catalog;
 use clap::Parser;
 use cli::{CheckOptions, Cli, Command, SurveyCommand};
@@ -64,7 +64,15 @@ fn run(cli: Cli) -> Result<Outcome> {
 
 fn check(repository: &Repository, options: &CheckOptions) -> Result<Outcome> {
     let catalog = Catalog::load(repository)?;
-    let mut checks = catalog.select(&options.patterns()?)?;
+    let mut checks = if options.names.is_empty() {
+        ensure!(
+            options.list,
+            "name at least one check. Run course/check --list to see them all."
+        );
+        catalog.checks.iter().collect()
+    } else {
+        catalog.select(&options.names)?
+    };
     for excluded in catalog.select(&options.except)? {
         checks.retain(|check| check.name != excluded.name);
     }
