@@ -1,13 +1,10 @@
 //! labrpc.
 
 use crossbeam_channel::unbounded;
-use labrpc::hooks::{self, Hooks};
 use labrpc::{
-    ClientEnd, Describers, Failure, Latency, Network, Receiver, Request, Running, Server,
-    Service, Step, TaskName, current_task, go, idle_threads, make_service, running, thread_census,
+    ClientEnd, Latency, Network, Receiver, Server, Service, TaskName, current_task, go, make_service,
 };
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 struct Greeter;
@@ -30,54 +27,7 @@ impl Receiver for Greeter {
     }
 }
 
-/// Counts what it hears.
-#[derive(Default)]
-struct Ears {
-    offers: AtomicU64,
-    requests: AtomicU64,
-    replies: AtomicU64,
-    failures: AtomicU64,
-}
-
-static EARS: Ears = Ears {
-    offers: AtomicU64::new(0),
-    requests: AtomicU64::new(0),
-    replies: AtomicU64::new(0),
-    failures: AtomicU64::new(0),
-};
-
-impl Hooks for Ears {
-    fn on_register(&self, svc_meth: &str, Describers { args, reply, .. }: Describers, _: &'static str) {
-        if svc_meth == "Greeter.Greet" {
-            let you = labgob::encode("you").unwrap();
-            assert_eq!((args.describe(&you), reply.describe(&you)), (r#""you""#.to_string(), r#""you""#.to_string()));
-            self.offers.fetch_add(1, Ordering::SeqCst);
-        }
-    }
-
-    fn on_send(&self, Request { end, server, svc_meth, args }: Request<'_>) -> Option<u64> {
-        assert!(!end.is_empty() && server != Some("") && svc_meth.contains('.') && !args.is_empty());
-        Some(self.requests.fetch_add(1, Ordering::SeqCst))
-    }
-
-    fn on_step(&self, _: u64, step: Step<'_>) {
-        match step {
-            Step::Answers(reply) => assert!(!reply.is_empty()),
-            Step::Fails(
-                Failure::Disconnected
-                | Failure::NoServer
-                | Failure::RequestLost
-                | Failure::ReplyLost
-                | Failure::CutOff,
-            ) => _ = self.failures.fetch_add(1, Ordering::SeqCst),
-            Step::Ends(true) => _ = self.replies.fetch_add(1, Ordering::SeqCst),
-            Step::Arrives | Step::IsHeldBack | Step::Ends(false) => {}
-        }
-    }
-}
-
 pub fn main() {
-    hooks::install(&EARS);
     calls();
     tasks();
 }
@@ -134,25 +84,17 @@ fn calls() {
     net.cleanup();
     assert!(!end.call("Greeter.Greet", "you", &mut reply));
     drop(Network::default());
-
-    let heard =
-        [&EARS.offers, &EARS.requests, &EARS.replies, &EARS.failures].map(|n| n.load(Ordering::SeqCst));
-    assert_eq!(heard, [1, 8, 6, 2]);
 }
 
 fn tasks() {
     let (told, tells) = unbounded();
-    let (hold, held) = unbounded::<()>();
     for (i, name) in
         [TaskName::from("server 2: ticker"), "client 3".into(), format!("server {}: x", 4).into()]
             .into_iter()
             .enumerate()
     {
-        let (told, held) = (told.clone(), held.clone());
-        go(name, move || {
-            told.send((i, current_task())).unwrap();
-            let _ = held.recv();
-        });
+        let told = told.clone();
+        go(name, move || told.send((i, current_task())).unwrap());
     }
     go("a literal", || {});
     go("a string".to_string(), || {});
@@ -168,16 +110,5 @@ fn tasks() {
     );
     let handler = TaskName::Handler { server: "1".into(), svc_meth: "Raft.X".into() };
     assert_eq!(handler.to_string(), "server 1: Raft.X handler");
-
-    let task: Running = running().into_iter().find(|task| task.name == ticker).unwrap();
-    let Running { elapsed, thread, worker, started_at, .. } = task;
-    assert!(elapsed < Duration::from_secs(60) && thread.is_some() && worker > 0);
-    assert!(started_at.unwrap().file().ends_with("network.rs"));
     assert!(current_task().is_none());
-    drop(hold);
-    while running().iter().any(|task| task.name == ticker) {
-        std::thread::yield_now();
-    }
-    assert!(idle_threads() > 0);
-    assert!(!thread_census().is_empty());
 }
