@@ -241,6 +241,13 @@ fn own_identifiers_may_reuse_forbidden_names() {
 }
 
 #[test]
+fn an_own_module_hides_the_hooks_of_a_glob_import() {
+    assert_allowed("use labrpc::*; mod hooks; fn f() { hooks::install(); }");
+    assert_allowed("use labrpc::*; mod hooks { pub fn f() {} } use self::hooks::f;");
+    assert_forbidden("mod hooks; use labrpc::hooks::install;", "labrpc::hooks");
+}
+
+#[test]
 fn ordinary_library_items_are_allowed() {
     assert_allowed(
         "use std::{collections::HashMap, fmt, sync::atomic::{self, AtomicU64}, time::Duration};",
