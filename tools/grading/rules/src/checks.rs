@@ -36,7 +36,7 @@ struct ForbiddenUse {
 pub fn check_source(file: &str, text: &str) -> Vec<Violation> {
     let tokens = tokenize(text).unwrap_or_default();
     let mut violations = Vec::new();
-    for found in find_forbidden_uses(&tokens, 0..tokens.len(), starts_unsafe_code) {
+    for found in find_forbidden_uses(&tokens, 0..tokens.len()) {
         violations.push(Violation {
             file: file.to_string(),
             origin: ViolationOrigin::Source {
@@ -69,10 +69,9 @@ pub fn check_expanded(
     let module = file.strip_suffix(".rs").unwrap_or(file);
     let tokens = tokenize(expanded).ok_or(UnsearchableExpansion)?;
     let body = find_module_body(&tokens, module).ok_or(UnsearchableExpansion)?;
-    let is_unsafe_attribute =
-        |tokens: &[Token], i: usize| tokens[i].is_in_attribute && starts_unsafe_code(tokens, i);
-    let uses = find_forbidden_uses(&tokens, body, is_unsafe_attribute);
-    let Some(first) = uses.into_iter().next() else {
+    let counts =
+        |found: &ForbiddenUse| found.item != "unsafe" || tokens[found.token_index].is_in_attribute;
+    let Some(first) = find_forbidden_uses(&tokens, body).into_iter().find(counts) else {
         return Ok(None);
     };
     let excerpt: Vec<&str> = (first.token_index..tokens.len())
@@ -111,12 +110,7 @@ pub fn check_dep_info(package: &str, dep_info: &str) -> Option<Violation> {
 
 /// Returns the uses of forbidden keywords, macros and paths in `tokens[range]`, in order. Paths are
 /// resolved through all imports in `tokens`, including those outside the range.
-/// `is_forbidden_unsafe` decides which occurrences of the `unsafe` keyword count.
-fn find_forbidden_uses(
-    tokens: &[Token],
-    range: Range<usize>,
-    is_forbidden_unsafe: fn(&[Token], usize) -> bool,
-) -> Vec<ForbiddenUse> {
+fn find_forbidden_uses(tokens: &[Token], range: Range<usize>) -> Vec<ForbiddenUse> {
     let paths = find_paths(tokens);
     let resolver = ImportResolver::new(tokens, &paths);
     let mut uses = Vec::new();
@@ -127,11 +121,7 @@ fn find_forbidden_uses(
         uses.extend(check_for_forbidden_path_or_macro(tokens, &resolver, path));
     }
     for i in range {
-        uses.extend(check_keyword_or_attribute_name(
-            tokens,
-            i,
-            is_forbidden_unsafe,
-        ));
+        uses.extend(check_keyword_or_attribute_name(tokens, i));
     }
     uses.sort_by_key(|found| found.token_index);
     uses
@@ -166,17 +156,13 @@ fn check_for_forbidden_path_or_macro(
 }
 
 /// Checks whether token `i` is a forbidden keyword or attribute name.
-fn check_keyword_or_attribute_name(
-    tokens: &[Token],
-    i: usize,
-    is_forbidden_unsafe: fn(&[Token], usize) -> bool,
-) -> Option<ForbiddenUse> {
+fn check_keyword_or_attribute_name(tokens: &[Token], i: usize) -> Option<ForbiddenUse> {
     let token = &tokens[i];
     if !token.is_word {
         return None;
     }
     let rule = match token_text_at(tokens, i) {
-        "unsafe" if is_forbidden_unsafe(tokens, i) => Rule::SafeCodeOnly,
+        "unsafe" if starts_unsafe_code(tokens, i) => Rule::SafeCodeOnly,
         "static" if starts_static_item(tokens, i) => Rule::NoSharedState,
         _ if token.is_in_attribute => match token.identifier() {
             "macro_export" => Rule::SafeCodeOnly,
