@@ -10,7 +10,7 @@ use flate2::read::GzDecoder;
 use lab::{PRISTINE_ARCHIVE_PATH, STUDENT_FILES, StudentFile};
 use std::fs::{self, File};
 use std::io::Read;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use tar::Archive;
 
 /// Opens the workspace's archive of pristine files, or returns `None` if it has none.
@@ -35,31 +35,32 @@ pub fn unpack_pristine_files(workspace: &Path, destination: &Path) -> Result<boo
     Ok(true)
 }
 
+/// Returns the path and the contents of each pristine file. The list is empty if the workspace has
+/// no archive of them.
+fn read_pristine_files(workspace: &Path) -> Result<Vec<(PathBuf, Vec<u8>)>> {
+    let mut files = Vec::new();
+    if let Some(mut archive) = open_archive(workspace)? {
+        for entry in archive.entries()? {
+            let mut entry = entry.with_context(|| format!("{PRISTINE_ARCHIVE_PATH} is damaged"))?;
+            let mut contents = Vec::new();
+            entry.read_to_end(&mut contents)?;
+            files.push((entry.path()?.into_owned(), contents));
+        }
+    }
+    Ok(files)
+}
+
 /// Returns the paths of the handout files that were modified or deleted in `workspace`, other than
 /// those that students write. The list is empty if the workspace has no archive to compare with.
 pub fn modified_files(workspace: &Path) -> Result<Vec<String>> {
-    let Some(mut archive) = open_archive(workspace)? else {
-        return Ok(Vec::new());
-    };
     let mut modified = Vec::new();
-    for entry in archive.entries()? {
-        let mut entry = entry.with_context(|| format!("{PRISTINE_ARCHIVE_PATH} is damaged"))?;
-        let path = entry.path()?.into_owned();
+    for (path, pristine) in read_pristine_files(workspace)? {
         // Cargo may update the lock file without the student's knowledge.
-        if path == Path::new("Cargo.lock") {
-            continue;
-        }
-        if STUDENT_FILES
-            .iter()
-            .any(|file| path == Path::new(file.path))
-        {
-            continue;
-        }
-        let mut pristine = Vec::new();
-        entry.read_to_end(&mut pristine)?;
+        let may_change = path == Path::new("Cargo.lock")
+            || STUDENT_FILES.iter().any(|own| path == Path::new(own.path));
         let is_unchanged = fs::read(workspace.join(&path))
             .is_ok_and(|current| eq_ignoring_line_endings(&current, &pristine));
-        if !is_unchanged {
+        if !may_change && !is_unchanged {
             modified.push(path.display().to_string());
         }
     }
@@ -69,21 +70,13 @@ pub fn modified_files(workspace: &Path) -> Result<Vec<String>> {
 /// Returns the files of `solution` that still have the starter code, apart from comments and
 /// formatting. The list is empty if the workspace has no archive to compare with.
 pub fn starter_files(workspace: &Path, solution: &Solution) -> Result<Vec<&'static StudentFile>> {
-    let Some(mut archive) = open_archive(workspace)? else {
-        return Ok(Vec::new());
-    };
     let mut unchanged = Vec::new();
-    for entry in archive.entries()? {
-        let mut entry = entry.with_context(|| format!("{PRISTINE_ARCHIVE_PATH} is damaged"))?;
-        let path = entry.path()?.into_owned();
-        let mut files = solution.files.iter();
-        let Some((file, text)) = files.find(|(file, _)| path == Path::new(file.path)) else {
-            continue;
-        };
-        let mut starter = String::new();
-        entry.read_to_string(&mut starter)?;
-        if rules::is_same_code(text, &starter) {
-            unchanged.push(*file);
+    for (path, starter) in read_pristine_files(workspace)? {
+        for (file, text) in &solution.files {
+            if path == Path::new(file.path) && rules::is_same_code(text, str::from_utf8(&starter)?)
+            {
+                unchanged.push(*file);
+            }
         }
     }
     Ok(unchanged)
