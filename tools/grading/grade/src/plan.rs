@@ -25,8 +25,9 @@ use std::time::Duration;
 
 /// One scheduled run of a test. It is either a single run in real time, or a series of simulations
 /// with different seeds, all of which must pass.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct PlannedRun {
+    pub test: &'static GradedTest,
     /// The index of the test in [`Options::selected_tests`].
     pub test_index: usize,
     /// The number of this run among the repetitions of the test that `--runs` asks for, counting
@@ -54,9 +55,9 @@ impl PlannedRun {
     }
 
     /// Returns how much time to reserve for this run, so that earlier runs cannot use it up.
-    pub fn reserved_time(&self, test: &GradedTest) -> Duration {
+    pub fn reserved_time(&self) -> Duration {
         if self.is_real_time() {
-            time_budget::time_reserved_for_real_time_run(test)
+            time_budget::time_reserved_for_real_time_run(self.test)
         } else if self.purpose == RunPurpose::Confirming {
             time_budget::time_reserved_for_confirming_seeds(self.seeds)
         } else {
@@ -85,6 +86,12 @@ pub enum RunResult {
     Passed(PassedRun),
     Failed(Reason),
     Inconclusive(Inconclusive),
+}
+
+impl RunResult {
+    pub fn out_of_time(seeds_passed: u32) -> RunResult {
+        RunResult::Inconclusive(Inconclusive::OutOfTime { seeds_passed })
+    }
 }
 
 /// Why a run showed neither that the submission is correct nor that it is wrong.
@@ -249,7 +256,7 @@ impl fmt::Display for UngradableTest {
 }
 
 /// The action to take after a run.
-#[derive(Debug, PartialEq)]
+#[derive(Debug)]
 pub enum NextAction {
     /// Record this pass or failure.
     Record(Result<PassedRun, Reason>),
@@ -271,7 +278,8 @@ pub fn plan_runs(options: &Options, tests: &[(&'static GradedTest, f64)]) -> Vec
             options.seeds()
         }
     };
-    let new_run = |test_index, attempt: u8, seeds, purpose| PlannedRun {
+    let new_run = |test_index: usize, attempt: u8, seeds, purpose| PlannedRun {
+        test: tests[test_index].0,
         test_index,
         attempt: attempt.into(),
         seeds,
@@ -306,9 +314,10 @@ pub fn plan_runs(options: &Options, tests: &[(&'static GradedTest, f64)]) -> Vec
 ///
 /// # Errors
 /// Fails if the run was inconclusive and cannot be replaced. The submission then gets no score.
-pub fn next_action(run: &PlannedRun, test: &GradedTest, result: RunResult) -> Result<NextAction> {
+pub fn next_action(run: &PlannedRun, result: RunResult) -> Result<NextAction> {
     use Inconclusive::{OutOfTime, PossibleMachineFailure, SimulatorLimit};
     use RunPurpose::{Confirming, Deciding, ReplacingSimulation, StandingIn};
+    let test = run.test;
     let rerun = |seeds, purpose| {
         Ok(NextAction::Rerun(PlannedRun {
             seeds,
@@ -421,22 +430,24 @@ fn judge_last_run(
     }
 }
 
+/// Returns the deciding run in real time with this number, of a test that is quick to simulate.
+#[cfg(test)]
+pub fn sample_run(attempt: usize) -> PlannedRun {
+    PlannedRun {
+        test: &lab::LabPart::Lab3A.tests()[3],
+        test_index: 3,
+        attempt,
+        seeds: 0,
+        first_seed: 7,
+        purpose: RunPurpose::Deciding,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::options::parse_test_command_line;
     use lab::LabPart;
-
-    /// A sample run in real time that decides whether its test passes. The test is one that is
-    /// quick to simulate.
-    const REAL_TIME_RUN: PlannedRun = PlannedRun {
-        test_index: 3,
-        attempt: 1,
-        seeds: 0,
-        first_seed: 7,
-        purpose: RunPurpose::Deciding,
-    };
-    const OUT_OF_TIME_RESULT: Inconclusive = Inconclusive::OutOfTime { seeds_passed: 2 };
 
     fn simulator_limit() -> Inconclusive {
         Inconclusive::SimulatorLimit {
@@ -454,10 +465,6 @@ mod tests {
         }
     }
 
-    fn next_action_after_run(run: &PlannedRun, result: RunResult) -> Result<NextAction> {
-        next_action(run, &LabPart::Lab3A.tests()[run.test_index], result)
-    }
-
     fn parse_result(word: &str) -> RunResult {
         RunResult::Inconclusive(match word {
             "pass" => return RunResult::Passed(PassedRun::default()),
@@ -465,7 +472,7 @@ mod tests {
             "busy" => failure_with(Obstacle::Machine),
             "limit" => failure_with(Obstacle::PolicyLimit),
             "few-threads" => failure_with(Obstacle::LowThreadLimit),
-            "late" => OUT_OF_TIME_RESULT,
+            "late" => Inconclusive::OutOfTime { seeds_passed: 2 },
             "gave-up" => simulator_limit(),
             "crashed-servers" => Inconclusive::SimulatorLimit {
                 cause: "no memory".to_string(),
@@ -480,18 +487,18 @@ mod tests {
     fn describe_outcome(mut run: PlannedRun, results: &str) -> String {
         let (earlier, last) = results.rsplit_once(' ').unwrap_or(("", results));
         for word in earlier.split_whitespace() {
-            match next_action_after_run(&run, parse_result(word)) {
+            match next_action(&run, parse_result(word)) {
                 Ok(NextAction::Rerun(next)) if next.is_real_time() != run.is_real_time() => {
                     run = next;
                 }
                 other => panic!("{results}: expected a rerun after {word}, got {other:?}"),
             }
         }
-        match next_action_after_run(&run, parse_result(last)) {
+        match next_action(&run, parse_result(last)) {
             Ok(NextAction::Record(Ok(pass))) => format!("points {:?}", pass.notes),
             Ok(NextAction::Record(Err(_))) => "zero".to_string(),
             Ok(NextAction::Rerun(next)) => format!("rerun with {} seeds", next.seeds),
-            Ok(NextAction::KeepPass { .. }) => "points".to_string(),
+            Ok(NextAction::KeepPass { seeds_passed }) => format!("kept after {seeds_passed} seeds"),
             Err(error) => format!("no score: {error}"),
         }
     }
@@ -549,7 +556,7 @@ mod tests {
             ("busy fail limit", "zero", ""),
             ("busy late limit", "no score", "--deadline"),
         ];
-        assert_outcomes(&REAL_TIME_RUN, &cases);
+        assert_outcomes(&sample_run(1), &cases);
         for first in ["busy", "late"] {
             for simulation in ["fail", "busy", "late", "gave-up", "crashed-servers"] {
                 for (last, outcome, detail) in [
@@ -559,7 +566,7 @@ mod tests {
                     ("late", "no score", "Regrade on a "),
                 ] {
                     let results = format!("{first} {simulation} {last}");
-                    assert_outcomes(&REAL_TIME_RUN, &[(&results, outcome, detail)]);
+                    assert_outcomes(&sample_run(1), &[(&results, outcome, detail)]);
                 }
             }
         }
@@ -579,14 +586,14 @@ mod tests {
             ("few-threads fail", "zero", ""),
             ("few-threads gave-up", "no score", "Raise the limit"),
         ];
-        assert_outcomes(&REAL_TIME_RUN, &cases);
+        assert_outcomes(&sample_run(1), &cases);
     }
 
     #[test]
     fn a_planned_simulation_decides_unless_the_simulator_gives_up() {
         let run = PlannedRun {
             seeds: 5,
-            ..REAL_TIME_RUN
+            ..sample_run(1)
         };
         let cases = [
             ("fail", "zero", ""),
@@ -607,12 +614,13 @@ mod tests {
 
     #[test]
     fn real_time_cannot_fail_a_test_that_needs_the_simulator() {
-        let run = PlannedRun {
-            purpose: RunPurpose::ReplacingSimulation(Some(simulator_limit())),
-            ..REAL_TIME_RUN
-        };
         for test in LabPart::Lab2.extra_tests() {
-            let action = next_action(&run, test, RunResult::Failed("too slow".into()));
+            let run = PlannedRun {
+                test,
+                purpose: RunPurpose::ReplacingSimulation(Some(simulator_limit())),
+                ..sample_run(1)
+            };
+            let action = next_action(&run, RunResult::Failed("too slow".into()));
             let has_no_score = action.is_err_and(|error| error.is::<UngradableTest>());
             assert_eq!(has_no_score, test.is_simulated, "{}", test.function);
         }
@@ -634,16 +642,9 @@ mod tests {
         let run = PlannedRun {
             seeds: 5,
             purpose: RunPurpose::Confirming,
-            ..REAL_TIME_RUN
+            ..sample_run(1)
         };
-        let action = |cause| next_action_after_run(&run, RunResult::Inconclusive(cause)).unwrap();
-        assert_eq!(
-            action(OUT_OF_TIME_RESULT),
-            NextAction::KeepPass { seeds_passed: 2 }
-        );
-        assert!(matches!(
-            action(simulator_limit()),
-            NextAction::Record(Ok(_))
-        ));
+        let cases = [("late", "kept", "after 2 seeds"), ("gave-up", "points", "")];
+        assert_outcomes(&run, &cases);
     }
 }

@@ -191,34 +191,21 @@ impl TestProgress {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use lab::LabPart;
+    use crate::plan::sample_run;
 
-    const FIRST_RUN: PlannedRun = PlannedRun {
-        test_index: 0,
-        attempt: 0,
-        seeds: 0,
-        first_seed: 0,
-        purpose: RunPurpose::Deciding,
-    };
-    const SECOND_RUN: PlannedRun = PlannedRun {
-        attempt: 1,
-        ..FIRST_RUN
-    };
-    const THIRD_RUN: PlannedRun = PlannedRun {
-        attempt: 2,
-        ..FIRST_RUN
-    };
-    const CONFIRMING_RUN: PlannedRun = PlannedRun {
-        seeds: 2,
-        purpose: RunPurpose::Confirming,
-        ..FIRST_RUN
-    };
+    fn confirming_run() -> PlannedRun {
+        PlannedRun {
+            seeds: 2,
+            purpose: RunPurpose::Confirming,
+            ..sample_run(0)
+        }
+    }
 
     fn new_test_progress(required_passes: usize, allowed_failures: usize) -> TestProgress {
         TestProgress {
             required_passes,
             allowed_failures,
-            ..TestProgress::new(&LabPart::Lab3A.tests()[0], 5.0)
+            ..TestProgress::new(sample_run(0).test, 5.0)
         }
     }
 
@@ -240,38 +227,38 @@ mod tests {
     #[test]
     fn a_retry_can_make_up_for_an_allowed_failure() {
         let mut progress = new_test_progress(1, 1);
-        assert!(progress.needs_run(&FIRST_RUN));
-        assert!(!progress.needs_run(&SECOND_RUN));
+        assert!(progress.needs_run(&sample_run(0)));
+        assert!(!progress.needs_run(&sample_run(1)));
 
-        progress.record_run(&FIRST_RUN, failed_run());
+        progress.record_run(&sample_run(0), failed_run());
         assert!(!progress.outcome().has_passed);
-        assert!(progress.needs_run(&SECOND_RUN));
+        assert!(progress.needs_run(&sample_run(1)));
         assert_eq!(reason_text(&progress), "it hung");
 
-        progress.record_run(&SECOND_RUN, pass_with_note("odd\nmore"));
+        progress.record_run(&sample_run(1), pass_with_note("odd\nmore"));
         assert!(progress.outcome().has_passed);
-        assert!(!progress.needs_run(&THIRD_RUN));
+        assert!(!progress.needs_run(&sample_run(2)));
         assert_eq!(reason_text(&progress), "odd");
     }
 
     #[test]
     fn one_failure_decides_a_test_that_must_pass_every_run() {
         let mut progress = new_test_progress(2, 0);
-        assert!(progress.needs_run(&SECOND_RUN));
-        progress.record_run(&FIRST_RUN, failed_run());
+        assert!(progress.needs_run(&sample_run(1)));
+        progress.record_run(&sample_run(0), failed_run());
         assert!(!progress.outcome().has_passed);
-        assert!(!progress.needs_run(&SECOND_RUN));
+        assert!(!progress.needs_run(&sample_run(1)));
     }
 
     #[test]
     fn confirming_seeds_run_only_after_a_pass_and_can_overturn_it() {
         let mut progress = new_test_progress(1, 1);
         progress.confirming_seeds_planned = 2;
-        progress.record_run(&FIRST_RUN, failed_run());
-        assert!(!progress.needs_run(&CONFIRMING_RUN));
+        progress.record_run(&sample_run(0), failed_run());
+        assert!(!progress.needs_run(&confirming_run()));
 
-        progress.record_run(&SECOND_RUN, pass_with_note(""));
-        assert!(progress.needs_run(&CONFIRMING_RUN));
+        progress.record_run(&sample_run(1), pass_with_note(""));
+        assert!(progress.needs_run(&confirming_run()));
         assert!(progress.outcome().has_passed);
         assert_eq!(
             reason_text(&progress),
@@ -279,11 +266,11 @@ mod tests {
         );
 
         let mut confirmed = progress.clone();
-        confirmed.record_run(&CONFIRMING_RUN, pass_with_note("odd"));
+        confirmed.record_run(&confirming_run(), pass_with_note("odd"));
         assert!(confirmed.outcome().has_passed);
 
         let failure = "simulated with seed 7: it panicked";
-        progress.record_run(&CONFIRMING_RUN, Err(failure.into()));
+        progress.record_run(&confirming_run(), Err(failure.into()));
         assert!(!progress.outcome().has_passed);
         assert_eq!(reason_text(&progress), failure);
     }
@@ -291,9 +278,9 @@ mod tests {
     #[test]
     fn a_review_request_outranks_other_notes() {
         let mut progress = new_test_progress(1, 0);
-        progress.record_run(&FIRST_RUN, pass_with_note("odd"));
+        progress.record_run(&sample_run(0), pass_with_note("odd"));
         let request = Reason::needing_review("no RPCs");
-        progress.record_run(&CONFIRMING_RUN, pass_with_note(request.clone()));
+        progress.record_run(&confirming_run(), pass_with_note(request.clone()));
         assert_eq!(progress.reason(), Some(request));
     }
 }

@@ -60,14 +60,14 @@ impl GradingJob {
                 self.print_stage_heading(&heading);
                 current_heading = heading;
             }
-            let test = self.test_for_run(&run);
+            let test = run.test;
             let budget = self.time_budget_for(&run, &queue);
             let runner = match &runners.hidden_tests {
                 Some(runner) if is_hidden_test(test) => runner,
                 _ => &runners.lab_tests,
             };
             let result = self.execute_run(runner, &run, budget, job_monitor)?;
-            let action = next_action(&run, test, result)
+            let action = next_action(&run, result)
                 .with_context(|| format!("{:?} has no result", test.problem))?;
             match action {
                 NextAction::Record(mut result) => {
@@ -94,16 +94,8 @@ impl GradingJob {
         Ok(())
     }
 
-    fn test_for_run(&self, run: &PlannedRun) -> &'static GradedTest {
-        self.scoreboard.lock().tests[run.test_index].test
-    }
-
     fn is_run_needed(&self, run: &PlannedRun) -> bool {
         self.scoreboard.lock().tests[run.test_index].needs_run(run)
-    }
-
-    fn reserved_time_for(&self, run: &PlannedRun) -> Duration {
-        run.reserved_time(self.test_for_run(run))
     }
 
     /// Changes the real-time runs in `queue` to simulations with this `purpose`, and prints why.
@@ -127,9 +119,9 @@ impl GradingJob {
     /// time stay simulated in either case.
     fn switch_queue_to_real_time(&self, queue: &mut VecDeque<PlannedRun>, unfinished: &GradedTest) {
         for run in queue {
-            let test = self.test_for_run(run);
-            let is_at_least_as_slow = test.is_long || !unfinished.is_long;
-            if run.purpose == RunPurpose::Deciding && is_at_least_as_slow && !test.is_simulated {
+            let is_at_least_as_slow = run.test.is_long || !unfinished.is_long;
+            if run.purpose == RunPurpose::Deciding && is_at_least_as_slow && !run.test.is_simulated
+            {
                 run.seeds = 0;
             }
         }
@@ -141,7 +133,7 @@ impl GradingJob {
         let needed: Duration = queue
             .iter()
             .filter(|run| run.is_real_time() && self.is_run_needed(run))
-            .map(|run| time_budget::with_margin(self.test_for_run(run).seconds))
+            .map(|run| time_budget::with_margin(run.test.seconds))
             .sum();
         let time_left = self.time_left();
         (needed > time_left).then(|| {
@@ -178,7 +170,7 @@ impl GradingJob {
         let mut confirming_reserve = Duration::ZERO;
         let mut repetition_reserve = Duration::ZERO;
         for later in later_runs {
-            let reserve = self.reserved_time_for(later);
+            let reserve = later.reserved_time();
             if later.purpose == RunPurpose::Confirming {
                 confirming_reserve += reserve;
             } else if self.is_run_needed(later) && later.attempt > run.attempt {
@@ -189,8 +181,7 @@ impl GradingJob {
         }
         // A run in real time may have to follow.
         if matches!(run.purpose, RunPurpose::StandingIn(_)) {
-            deciding_reserve +=
-                time_budget::time_reserved_for_real_time_run(self.test_for_run(run));
+            deciding_reserve += time_budget::time_reserved_for_real_time_run(run.test);
         }
         let hunt_reserve = time_budget::time_reserved_for_hunt(self.options.hunt_duration());
         // Deciding runs take priority over their repetitions, which a failure can make needless,
@@ -203,11 +194,11 @@ impl GradingJob {
         };
         let available = time_budget::time_for_next_run(
             self.time_left(),
-            self.reserved_time_for(run),
+            run.reserved_time(),
             required_reserve,
             optional_reserve,
         );
-        available.min(time_budget::max_run_time(self.test_for_run(run)))
+        available.min(time_budget::max_run_time(run.test))
     }
 
     /// Executes one entry of the plan, and prints its progress and its result.
@@ -218,7 +209,7 @@ impl GradingJob {
         budget: Duration,
         job_monitor: &ContentionMonitor,
     ) -> Result<RunResult> {
-        let test = self.test_for_run(run);
+        let test = run.test;
         let name = test.problem;
         let label = match &run.purpose {
             RunPurpose::StandingIn(Inconclusive::PossibleMachineFailure { cause, .. }) => {
@@ -233,7 +224,7 @@ impl GradingJob {
         if run.is_real_time() {
             run_in_real_time(runner, test, budget, job_monitor)
         } else {
-            self.simulate_seeds(runner, run, test, budget)
+            self.simulate_seeds(runner, run, budget)
         }
     }
 
@@ -243,9 +234,9 @@ impl GradingJob {
         &self,
         runner: &TestRunner<'_>,
         run: &PlannedRun,
-        test: &GradedTest,
         budget: Duration,
     ) -> Result<RunResult> {
+        let test = run.test;
         let started = Instant::now();
         let monitor = ContentionMonitor::start();
         let mut combined = PassedRun::default();
@@ -257,9 +248,7 @@ impl GradingJob {
                 print_line(&format!(
                     "time ran out after {seeds_passed} of {planned} seeds"
                 ));
-                return Ok(RunResult::Inconclusive(Inconclusive::OutOfTime {
-                    seeds_passed,
-                }));
+                return Ok(RunResult::out_of_time(seeds_passed));
             }
             // A seed that starts late may overrun the budget, so it has a fair chance to finish.
             let available = budget_left.max(budget / 2).min(self.time_left());
@@ -280,9 +269,7 @@ impl GradingJob {
                     if matches!(run.purpose, RunPurpose::StandingIn(_))
                         && monitor.describe_other_programs().is_some()
                     {
-                        return Ok(RunResult::Inconclusive(Inconclusive::OutOfTime {
-                            seeds_passed,
-                        }));
+                        return Ok(RunResult::out_of_time(seeds_passed));
                     }
                     return Ok(RunResult::Inconclusive(Inconclusive::SimulatorLimit {
                         cause,
@@ -432,9 +419,7 @@ fn run_in_real_time(
     // With so little time, even a correct solution could fail.
     if timeout.as_secs_f64() < test.seconds {
         print_line("skipped, because there is not enough time");
-        return Ok(RunResult::Inconclusive(Inconclusive::OutOfTime {
-            seeds_passed: 0,
-        }));
+        return Ok(RunResult::out_of_time(0));
     }
     let monitor = ContentionMonitor::start();
     let pause_monitor = PauseMonitor::start()?;
@@ -450,9 +435,7 @@ fn run_in_real_time(
         }
         Err(TestFailure::Hung(_)) if timeout.as_secs_f64() < test.slowest_seconds() => {
             print_line("stopped, because there is not enough time");
-            return Ok(RunResult::Inconclusive(Inconclusive::OutOfTime {
-                seeds_passed: 0,
-            }));
+            return Ok(RunResult::out_of_time(0));
         }
         Err(failure) => failure,
     };
