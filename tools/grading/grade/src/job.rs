@@ -191,7 +191,7 @@ impl GradingJob {
         let in_source = solution.violations().next().map(|one| one.to_string());
         let in_build = binaries.excused_violation.as_ref();
         if let Some(violation) = in_source.or(in_build.map(Reason::single_line_text)) {
-            if !self.options.is_minimal() {
+            if !self.options.minimal {
                 self.ask_for_handout_and_exit(&violation);
             }
             self.request_review(&violation);
@@ -362,7 +362,7 @@ impl GradingJob {
     /// Restarts the countdown to the deadline, so that a slow build takes no time away from the
     /// tests. Does nothing if the deadline was set with `--deadline`.
     fn restart_default_deadline(&self) {
-        if self.options.explicit_deadline().is_none() {
+        if self.options.deadline.is_none() {
             *self.deadline.lock() = Instant::now() + self.options.deadline();
         }
     }

@@ -19,7 +19,6 @@ mod hidden_source;
 mod hidden_tests;
 mod hunt_stage;
 mod job;
-mod late_policy;
 mod machine_failure;
 mod memory_pressure;
 mod options;
@@ -49,8 +48,9 @@ pub use hidden_check::check_hidden_tests_compile;
 pub use hidden_tests::{HiddenFeedback, HiddenTests, is_hidden_test};
 pub use job::HANDOUT_QUESTION;
 pub use lab;
-pub use late_policy::parse_percentage;
-pub use options::{Clock, HUNT_STAGE, Options, forwarded_args, parse_positive_number};
+pub use options::{
+    Clock, HUNT_STAGE, Options, forwarded_args, parse_percentage, parse_positive_number,
+};
 pub use report::reproduce::list_repeat_commands;
 pub use report::table::{describe_extra_credit, remove_score_table, remove_total};
 pub use results::{GradingResult, REVIEW_MARKER, Reason, TestScore};

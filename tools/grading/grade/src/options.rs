@@ -6,7 +6,7 @@ use crate::results::round_points;
 use crate::rubric::Rubric;
 use crate::scoring_policy::{ScoringPolicy, TestPolicy};
 use crate::submission::WorkspaceRule;
-use crate::time_budget;
+use crate::time_budget::{DEFAULT_DEADLINE, TimeEstimate};
 use anyhow::{Context, Result, bail, ensure};
 use clap::builder::NonEmptyStringValueParser;
 use clap::parser::ValueSource;
@@ -104,7 +104,7 @@ pub struct Options {
     /// is stopped early enough for the remaining tests to run. Default: 870 seconds, not counting
     /// the build.
     #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u64).range(20..))]
-    deadline: Option<u64>,
+    pub deadline: Option<u64>,
     /// The CPU time that the submission may take to compile. If the deadline comes first, the
     /// machine was too busy and there is no score.
     #[arg(long, value_name = "SECONDS", default_value_t = 120)]
@@ -130,11 +130,11 @@ pub struct Options {
     /// End each test by cutting off one minority after another, and fail it unless every majority
     /// goes on. One bug can then cost the points of tests that pass for the student.
     #[arg(long)]
-    require_failover: bool,
+    pub(crate) require_failover: bool,
     /// Students had the minimal handout. Skip the final check, and only flag a submission for
     /// review if it breaks the rules for submissions.
     #[arg(long)]
-    minimal: bool,
+    pub minimal: bool,
     /// Students had the full handout, so code that breaks its rules for submissions earns nothing.
     /// With neither this nor --minimal, such code gets no score.
     #[arg(long, conflicts_with = "minimal")]
@@ -258,6 +258,14 @@ fn points_help_text() -> String {
     )
 }
 
+/// Parses a number from 0 to 100.
+pub fn parse_percentage(text: &str) -> Result<f64, &'static str> {
+    match text.trim_end_matches('%').parse::<f64>() {
+        Ok(percent) if (0.0..=100.0).contains(&percent) => Ok(percent),
+        _ => Err("expected a percentage from 0 to 100"),
+    }
+}
+
 /// Parses a finite number that is greater than zero.
 pub fn parse_positive_number(text: &str) -> Result<f64, &'static str> {
     match text.parse::<f64>() {
@@ -299,23 +307,9 @@ pub fn forwarded_args(matches: &ArgMatches) -> String {
 }
 
 impl Options {
-    /// Returns a copy of these options with `--deadline` set to `deadline` seconds.
-    pub fn with_deadline(&self, deadline: u64) -> Options {
-        Options {
-            deadline: Some(deadline),
-            ..self.clone()
-        }
-    }
-
-    /// Returns the value of `--deadline`, or `None` if the option was not given.
-    pub(crate) fn explicit_deadline(&self) -> Option<Duration> {
-        self.deadline.map(Duration::from_secs)
-    }
-
     /// Returns the time limit for grading one submission.
     pub fn deadline(&self) -> Duration {
-        self.explicit_deadline()
-            .unwrap_or(time_budget::DEFAULT_DEADLINE)
+        self.deadline.map_or(DEFAULT_DEADLINE, Duration::from_secs)
     }
 
     /// Returns how many of its runs a test must pass.
@@ -396,11 +390,6 @@ impl Options {
         self.hidden_feedback
     }
 
-    /// Returns whether the students had the minimal handout.
-    pub fn is_minimal(&self) -> bool {
-        self.minimal
-    }
-
     /// Returns whether the students are known to have had the full handout.
     ///
     /// Only an instructor's clone serves both handouts. A student's workspace is the full one, and
@@ -409,10 +398,6 @@ impl Options {
         let could_be_minimal =
             self.workspace.join(MINIMAL_HANDOUT_DIR).exists() && self.part != LabPart::Lab2D;
         self.full_handout || !(self.minimal || could_be_minimal)
-    }
-
-    pub(crate) fn requires_failover(&self) -> bool {
-        self.require_failover
     }
 
     pub(crate) fn is_skipped(&self, stage: &str) -> bool {
@@ -742,9 +727,8 @@ impl Options {
     pub fn validate_runs_fit_deadline(&self) -> Result<()> {
         let mut tests = self.selected_tests()?;
         tests.retain(|(test, _)| !test.is_simulated);
-        let typical_seconds: Vec<f64> = tests.iter().map(|(test, _)| test.seconds).collect();
         let deadline = self.deadline();
-        let max_runs = time_budget::max_runs_within_deadline(deadline, &typical_seconds).max(1);
+        let max_runs = TimeEstimate::new(deadline, &tests).max_runs().max(1);
         // A correct solution needs only the runs that it must pass.
         let runs = self.required_passes();
         let option = match self.required_passes {
@@ -767,14 +751,13 @@ impl Options {
         let deadline_seconds = deadline.as_secs();
         let seeds = self.seeds();
         let tests = self.selected_tests()?;
-        let typical_seconds: Vec<f64> = tests.iter().map(|(test, _)| test.seconds).collect();
+        let estimate = TimeEstimate::new(deadline, &tests);
         let real_runs = match self.time {
             Clock::Real => self.required_passes(),
             Clock::Simulated => 0,
         };
 
-        let max_seeds =
-            time_budget::max_seeds_within_deadline(deadline, &typical_seconds, real_runs);
+        let max_seeds = estimate.max_seeds(real_runs);
         let after_real_runs = match self.time {
             Clock::Real => " after the real-time runs",
             Clock::Simulated => "",
@@ -799,7 +782,7 @@ impl Options {
             "--hunt-points {penalty}: expected a number from 0 to {total_points}, the total for \
              all tests"
         );
-        let max_hunt = time_budget::max_hunt_seconds(deadline, &typical_seconds, real_runs, seeds);
+        let max_hunt = estimate.max_hunt_seconds(real_runs, seeds);
         ensure!(
             hunt_seconds <= max_hunt,
             "--hunt {hunt_seconds}: at most {max_hunt} s of hunting fit in {deadline_seconds} s \

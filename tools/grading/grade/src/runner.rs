@@ -224,8 +224,8 @@ impl TestRunner<'_> {
             simulation,
             left_threads: leak_policy,
             grading: Some(GradingOptions {
-                requires_failover: self.options.requires_failover(),
-                is_minimal: self.options.is_minimal(),
+                requires_failover: self.options.require_failover,
+                is_minimal: self.options.minimal,
                 memory_limit_mib: self.options.memory,
             }),
         };

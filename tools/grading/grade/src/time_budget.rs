@@ -96,52 +96,43 @@ pub fn time_reserved_for_hunt(hunt_duration: Option<Duration>) -> Duration {
     hunt_duration.map_or(Duration::ZERO, |duration| duration + MAX_SHRINK_TIME)
 }
 
-/// Returns how many runs of each test in real time fit in `deadline`, after the build.
-pub fn max_runs_within_deadline(deadline: Duration, typical_seconds: &[f64]) -> usize {
-    let available = deadline.saturating_sub(TIME_RESERVED_FOR_BUILD);
-    available.div_duration_f64(time_reserved_for_each_test(typical_seconds)) as usize
+/// Estimates from the tests' typical times how much work fits before a deadline.
+pub struct TimeEstimate {
+    time_after_build: Duration,
+    /// The time for running each test once in real time.
+    time_per_run: Duration,
+    /// The time for simulating each test with one seed.
+    time_per_seed: Duration,
 }
 
-/// Returns how many seeds per test fit in `deadline`, after the build and `real_runs` runs of each
-/// test in real time. `typical_seconds` holds the usual duration of each test.
-pub fn max_seeds_within_deadline(
-    deadline: Duration,
-    typical_seconds: &[f64],
-    real_runs: usize,
-) -> u32 {
-    let available = time_left_after_real_time_runs(deadline, typical_seconds, real_runs);
-    let one_seed_of_each_test = TIME_RESERVED_PER_SEED * typical_seconds.len() as u32;
-    (available.as_secs_f64() / one_seed_of_each_test.as_secs_f64()) as u32
-}
+impl TimeEstimate {
+    pub fn new(deadline: Duration, tests: &[(&GradedTest, f64)]) -> TimeEstimate {
+        let run_times = tests.iter().map(|(test, _)| with_margin(test.seconds));
+        TimeEstimate {
+            time_after_build: deadline.saturating_sub(TIME_RESERVED_FOR_BUILD),
+            time_per_run: run_times.sum(),
+            time_per_seed: TIME_RESERVED_PER_SEED * tests.len() as u32,
+        }
+    }
 
-/// Returns how many seconds of hunting fit in `deadline`, after the build, `real_runs` runs of each
-/// test in real time, and `seeds` seeds of each test.
-pub fn max_hunt_seconds(
-    deadline: Duration,
-    typical_seconds: &[f64],
-    real_runs: usize,
-    seeds: u32,
-) -> u64 {
-    let all_seeds = TIME_RESERVED_PER_SEED * seeds * typical_seconds.len() as u32;
-    time_left_after_real_time_runs(deadline, typical_seconds, real_runs)
-        .saturating_sub(all_seeds + MAX_SHRINK_TIME)
-        .as_secs()
-}
+    /// Returns how many runs of each test in real time fit.
+    pub fn max_runs(&self) -> usize {
+        self.time_after_build.div_duration_f64(self.time_per_run) as usize
+    }
 
-/// Returns the part of `deadline` that remains after the build and the runs in real time.
-fn time_left_after_real_time_runs(
-    deadline: Duration,
-    typical_seconds: &[f64],
-    real_runs: usize,
-) -> Duration {
-    let one_run_of_each_test = time_reserved_for_each_test(typical_seconds);
-    deadline.saturating_sub(TIME_RESERVED_FOR_BUILD + one_run_of_each_test * real_runs as u32)
-}
+    /// Returns how many seeds of each test fit after its `real_runs`.
+    pub fn max_seeds(&self, real_runs: usize) -> u32 {
+        let needed = self.time_per_run * real_runs as u32;
+        let available = self.time_after_build.saturating_sub(needed);
+        (available.as_secs_f64() / self.time_per_seed.as_secs_f64()) as u32
+    }
 
-/// Returns the time to reserve for one run of each test in real time.
-fn time_reserved_for_each_test(typical_seconds: &[f64]) -> Duration {
-    let seconds = typical_seconds.iter().copied();
-    seconds.map(with_margin).sum()
+    /// Returns how many seconds of hunting fit after the `real_runs` and the `seeds` of each test.
+    pub fn max_hunt_seconds(&self, real_runs: usize, seeds: u32) -> u64 {
+        let for_tests = self.time_per_run * real_runs as u32 + self.time_per_seed * seeds;
+        let needed = for_tests + MAX_SHRINK_TIME;
+        self.time_after_build.saturating_sub(needed).as_secs()
+    }
 }
 
 #[cfg(test)]

@@ -176,7 +176,7 @@ impl Options {
 
     /// Returns whether the jobs run `course/grade-with-cargo` instead of the lab's grader.
     pub fn uses_cargo_script(&self) -> bool {
-        self.grade_with_cargo || (self.grading.is_minimal() && !self.gradescope)
+        self.grade_with_cargo || (self.grading.minimal && !self.gradescope)
     }
 
     /// Returns the arguments for `grade-with-cargo`. They always include the points, so that the
@@ -253,7 +253,8 @@ impl Options {
             "--timeout {timeout}: Autolab allows at most {MAX_AUTOLAB_TIMEOUT_SECS} s"
         );
         let grading_secs = timeout - SCORE_REPORTING_MARGIN_SECS - JOB_STARTUP_SECS;
-        let job = self.grading.with_deadline(grading_secs);
+        let mut job = self.grading.clone();
+        job.deadline = Some(grading_secs);
         job.validate()
             .and_then(|()| job.validate_runs_fit_deadline())
             .with_context(|| format!("with a job timeout of {timeout} s"))?;
