@@ -56,10 +56,6 @@ pub struct FoundSolution {
     pub submission: Submission,
     /// The folder of the graded workspace, if the submission has several.
     pub folder: Option<String>,
-    /// The folder of another workspace with a different solution. This field is kept for programs
-    /// that predate [`WorkspaceRule::list_copies`].
-    #[doc(hidden)]
-    pub rival_folder: Option<String>,
     /// The names of the entries that make up the solution.
     file_names: Vec<String>,
     /// The contents of the files that are part of the solution, or of a workspace without own work.
@@ -172,7 +168,7 @@ fn find_solution_in_entries(
         .filter(|entry| !file_names::is_hidden_or_backup(&entry.path))
         .collect();
     let outermost = assemble_solution(&entries, &entries, search);
-    let roots = workspaces::find_roots(&entries, lab).into_candidates();
+    let roots = workspaces::find_roots(&entries, lab);
     if roots.len() < 2 {
         return outermost;
     }
@@ -223,8 +219,6 @@ fn find_solution_in_entries(
     if rule.is_outside_named_folder(&chosen.root) {
         remarks.push("no workspace is in the folder that --solution-folder names".to_string());
     }
-    let is_rival = |other: &&Workspace| other.has_own_work && other.solution != chosen.solution;
-    found.rival_folder = copies.iter().find(is_rival).map(Workspace::name);
     found.known_files.extend(handed_out_files);
     found.folder = Some(name);
     Ok(found)
@@ -319,7 +313,6 @@ fn assemble_solution(
             remarks,
         },
         folder: None,
-        rival_folder: None,
         file_names,
         known_files: used.filter_map(|entry| entry.read_source().ok()).collect(),
     })

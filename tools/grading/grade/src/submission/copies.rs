@@ -6,7 +6,7 @@
 use super::entries::Entry;
 use super::file_names::{base_name, is_archive, is_hidden_or_backup};
 use super::unused_code::may_be_solution;
-use super::workspaces::{self, WorkspaceRule};
+use super::workspaces::{WorkspaceRule, describe_root, find_roots};
 use super::{
     MAX_ARCHIVE_NESTING_DEPTH, MAX_WORKSPACES, SearchOptions, assemble_solution, find_only_archive,
     list_entries, list_lab_files,
@@ -123,8 +123,20 @@ fn list_copies_in_entries(entries: &[Entry], search: SearchOptions<'_>) -> Vec<S
     entries.retain(|entry| !is_hidden_or_backup(&entry.path));
     entries.sort_by_key(|entry| &entry.path);
 
-    let mut copies = list_workspaces(&entries, search);
-    for mut loose in list_loose_copies(&entries, search) {
+    // Loose files, such as those that `make handin` packs, lack folders such as `raft/src`.
+    let lab = search.lab;
+    let has_usual_path = |entry: &&Entry| {
+        lab.files()
+            .iter()
+            .any(|file| entry.path.ends_with(file.path))
+    };
+    let (usual_files, mut loose_files): (Vec<_>, Vec<_>) =
+        entries.iter().copied().partition(has_usual_path);
+    loose_files.retain(|entry| may_be_solution(entry, lab));
+
+    let mut copies = assemble_copies(&find_roots(&usual_files, lab), &entries, &entries, search);
+    let loose_roots = find_roots(&loose_files, lab);
+    for mut loose in assemble_copies(&loose_roots, &loose_files, &entries, search) {
         // Loose files can lie in the top folder of a workspace.
         if copies.iter().any(|copy| copy.location == loose.location) {
             loose.location = loose.file_names[0].clone();
@@ -133,7 +145,7 @@ fn list_copies_in_entries(entries: &[Entry], search: SearchOptions<'_>) -> Vec<S
     }
     for entry in entries {
         if is_archive(&base_name(&entry.path))
-            && may_be_solution(entry, search.lab)
+            && may_be_solution(entry, lab)
             && search.depth < MAX_ARCHIVE_NESTING_DEPTH
             && copies.len() < MAX_WORKSPACES
         {
@@ -141,27 +153,6 @@ fn list_copies_in_entries(entries: &[Entry], search: SearchOptions<'_>) -> Vec<S
         }
     }
     copies
-}
-
-/// Returns the copies whose files have their usual paths, such as `raft/src/raft.rs`.
-fn list_workspaces(entries: &[&Entry], search: SearchOptions<'_>) -> Vec<SolutionCopy> {
-    let roots = workspaces::find_roots(entries, search.lab).usual;
-    assemble_copies(&roots, entries, entries, search)
-}
-
-/// Returns the copies whose files lack their usual folders, as those of `make handin` do.
-fn list_loose_copies(entries: &[&Entry], search: SearchOptions<'_>) -> Vec<SolutionCopy> {
-    let lab = search.lab;
-    let mut loose = entries.to_vec();
-    loose.retain(|entry| {
-        let has_usual_path = lab
-            .files()
-            .iter()
-            .any(|file| entry.path.ends_with(file.path));
-        !has_usual_path && may_be_solution(entry, lab)
-    });
-    let roots = workspaces::find_roots(&loose, lab).flattened;
-    assemble_copies(&roots, &loose, entries, search)
 }
 
 /// Returns a copy for each of the `roots` at which the `candidates` make up a complete solution.
@@ -177,7 +168,7 @@ fn assemble_copies(
         let lab_files = list_lab_files(candidates, root, search.lab);
         if let Ok(found) = assemble_solution(&lab_files, entries, search) {
             copies.push(SolutionCopy {
-                location: workspaces::describe_root(root),
+                location: describe_root(root),
                 solution: found.submission.solution,
                 file_names: found.file_names,
             });

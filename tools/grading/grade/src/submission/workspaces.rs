@@ -56,27 +56,9 @@ pub(super) fn describe_root(root: &Path) -> String {
     }
 }
 
-/// The top folders of the copies of the lab in a submission.
-pub(super) struct Roots {
-    /// Those with a file at its usual path, such as `raft/src/raft.rs`.
-    pub usual: BTreeSet<PathBuf>,
-    /// Those with a file that lacks its usual folders.
-    pub flattened: BTreeSet<PathBuf>,
-}
-
-impl Roots {
-    /// Returns the roots among which the rules choose.
-    pub fn into_candidates(self) -> BTreeSet<PathBuf> {
-        if self.usual.is_empty() {
-            self.flattened
-        } else {
-            self.usual
-        }
-    }
-}
-
-/// Returns the top folder of each copy of the lab among `entries`, except for build output.
-pub(super) fn find_roots(entries: &[&Entry], lab: Lab) -> Roots {
+/// Returns the top folder of each copy of the lab among `entries`, except for build output. If any
+/// file has its usual path, such as `raft/src/raft.rs`, only such files count.
+pub(super) fn find_roots(entries: &[&Entry], lab: Lab) -> BTreeSet<PathBuf> {
     let mut usual = BTreeSet::new();
     let mut flattened = BTreeSet::new();
     for entry in entries {
@@ -92,7 +74,7 @@ pub(super) fn find_roots(entries: &[&Entry], lab: Lab) -> Roots {
             flattened.insert(root_of(entry, file));
         }
     }
-    Roots { usual, flattened }
+    if usual.is_empty() { flattened } else { usual }
 }
 
 /// Returns the folder of `entry`, without those folders of the usual path of `file` that it has.
