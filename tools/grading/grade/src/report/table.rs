@@ -8,92 +8,59 @@ use crate::results::{GradingResult, HuntResult, TestScore, points_to_json, round
 /// The start of a line about the submission's efficiency.
 const COST_PREFIX: &str = "cost (not graded): ";
 
-/// One line of the score table.
-#[derive(Default)]
-struct TableRow {
-    name: String,
-    status: String,
-    seconds: String,
-    rpcs: String,
-    operations: String,
-    points: String,
-    /// Text to print, indented, below the row.
-    details: String,
+const COLUMN_TITLES: [&str; 6] = ["test", "result", "seconds", "RPCs", "operations", "points"];
+
+/// Returns a line with one cell for each of the [`COLUMN_TITLES`], and the `details` below it.
+fn format_row(cells: [&str; 6], details: &str) -> String {
+    let [name, status, seconds, rpcs, operations, points] = cells;
+    let mut text =
+        format!("{name:<33} {status:<6} {seconds:>7} {rpcs:>8} {operations:>10} {points:>6}\n");
+    for line in details.lines() {
+        text += &format!("    {line}\n");
+    }
+    text
 }
 
-impl TableRow {
-    fn header() -> TableRow {
-        TableRow {
-            name: "test".into(),
-            status: "result".into(),
-            seconds: "seconds".into(),
-            rpcs: "RPCs".into(),
-            operations: "operations".into(),
-            points: "points".into(),
-            details: String::new(),
-        }
-    }
+fn format_test_row(test: &TestScore) -> String {
+    let status = format_status(test);
+    let [seconds, rpcs, operations] = match test.figures {
+        Some(stats) => [
+            format!("{:.1}", stats.seconds),
+            stats.rpcs.to_string(),
+            stats.operations.to_string(),
+        ],
+        None => Default::default(),
+    };
+    let points = match test.score {
+        Some(_) => points_to_json(test.earned).to_string(),
+        None => "gate".into(),
+    };
+    // If the build failed, tests have no reason. That failure is printed once, above the table.
+    let details = test.reason.as_ref().map_or("", |reason| &reason.text);
+    let cells = [&*test.name, &status, &seconds, &rpcs, &operations, &points];
+    format_row(cells, details)
+}
 
-    fn from_test(test: &TestScore) -> TableRow {
-        let mut row = TableRow {
-            name: test.name.clone(),
-            status: format_status(test),
-            points: match test.score {
-                Some(_) => points_to_json(test.earned).to_string(),
-                None => "gate".into(),
-            },
-            ..TableRow::default()
-        };
-        if let Some(stats) = test.figures {
-            row.seconds = format!("{:.1}", stats.seconds);
-            row.rpcs = stats.rpcs.to_string();
-            row.operations = stats.operations.to_string();
-        }
-        // If the build failed, tests have no reason. That failure is printed once, above the table.
-        if let Some(reason) = &test.reason {
-            row.details = reason.text.clone();
-        }
-        row
-    }
-
-    fn from_hunt(hunt: &HuntResult) -> TableRow {
-        let status = match (hunt.seconds, &hunt.bug) {
-            (None, _) => "-",
-            (Some(_), Some(_)) => "FAIL",
-            (Some(_), None) => "pass",
-        };
-        let seconds = hunt.seconds.map(|seconds| format!("{seconds:.1}"));
-        let bug = hunt.bug.as_ref().map_or("", |bug| &bug.text);
-        TableRow {
-            name: "hunt".into(),
-            status: status.into(),
-            seconds: seconds.unwrap_or_default(),
-            points: points_to_json(-hunt.taken).to_string(),
-            details: format!("{}\n{bug}", hunt.summary),
-            ..TableRow::default()
-        }
-    }
-
-    fn render(&self) -> String {
-        let mut text = format!(
-            "{:<33} {:<6} {:>7} {:>8} {:>10} {:>6}\n",
-            self.name, self.status, self.seconds, self.rpcs, self.operations, self.points
-        );
-        for line in self.details.lines() {
-            text += &format!("    {line}\n");
-        }
-        text
-    }
+fn format_hunt_row(hunt: &HuntResult) -> String {
+    let (status, seconds) = match (hunt.seconds, &hunt.bug) {
+        (None, _) => ("-", String::new()),
+        (Some(seconds), Some(_)) => ("FAIL", format!("{seconds:.1}")),
+        (Some(seconds), None) => ("pass", format!("{seconds:.1}")),
+    };
+    let points = points_to_json(-hunt.taken).to_string();
+    let bug = hunt.bug.as_ref().map_or("", |bug| &bug.text);
+    let details = format!("{}\n{bug}", hunt.summary);
+    format_row(["hunt", status, &seconds, "", "", &points], &details)
 }
 
 /// Returns a table with a row for each test and for the hunt.
 pub fn format_score_table_without_total(result: &GradingResult) -> String {
-    let mut text = TableRow::header().render();
+    let mut text = format_row(COLUMN_TITLES, "");
     for test in &result.tests {
-        text += &TableRow::from_test(test).render();
+        text += &format_test_row(test);
     }
     if let Some(hunt) = &result.hunt {
-        text += &TableRow::from_hunt(hunt).render();
+        text += &format_hunt_row(hunt);
     }
     for note in &result.review_notes {
         text += &format!("needs review: {note}\n");
@@ -170,7 +137,7 @@ pub fn remove_total(output: &str) -> String {
 /// which end the table, stay.
 pub fn remove_score_table(output: &str) -> String {
     let output = remove_total(output);
-    let Some((progress, table)) = output.rsplit_once(&TableRow::header().render()) else {
+    let Some((progress, table)) = output.rsplit_once(&format_row(COLUMN_TITLES, "")) else {
         return output;
     };
     let costs = table.find(COST_PREFIX).map_or("", |start| &table[start..]);
