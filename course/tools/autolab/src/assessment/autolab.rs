@@ -6,23 +6,7 @@ use anyhow::{Context, Result, ensure};
 use handin::tar_writer::TarWriter;
 use jiff::Timestamp;
 use std::fs;
-use std::io;
 use std::path::Path;
-
-/// A file in the assessment's directory.
-struct AssessmentFile {
-    name: String,
-    contents: Vec<u8>,
-}
-
-impl AssessmentFile {
-    fn new(name: &str, contents: impl Into<Vec<u8>>) -> AssessmentFile {
-        AssessmentFile {
-            name: name.to_string(),
-            contents: contents.into(),
-        }
-    }
-}
 
 /// Writes the assessment to `options.out`. It consists of the settings, the assignment page, the
 /// files for grading jobs and, optionally, the handout.
@@ -30,14 +14,14 @@ pub fn write_assessment_tar(options: &Options) -> Result<()> {
     let name = options.assessment_name();
     let now = Timestamp::now().to_zoned_datetime(options.time_zone()?);
     let handout = options.handout.as_deref().map(read_handout).transpose()?;
-    let handout_name = handout.as_ref().map(|file| file.name.as_str());
+    let handout_name = handout.as_ref().map(|(name, _)| *name);
 
     let yaml = settings::render_yaml(options, &now, handout_name)?;
     let ruby_module = settings::render_ruby_module(&name);
     let (makefile, autograde_tar) = match &handout {
-        Some(handout) if options.uses_cargo_script() => (
+        Some((_, handout)) if options.uses_cargo_script() => (
             cargo_job::render_makefile(options)?,
-            cargo_job::build_autograde_tar(options, &handout.contents)?,
+            cargo_job::build_autograde_tar(options, handout)?,
         ),
         _ => {
             let deadline_secs = options.job_timeout_secs() - SCORE_REPORTING_MARGIN_SECS;
@@ -47,36 +31,29 @@ pub fn write_assessment_tar(options: &Options) -> Result<()> {
             )
         }
     };
-    let mut files = vec![
-        AssessmentFile::new(&format!("{name}.yml"), yaml),
-        AssessmentFile::new(&format!("{name}.rb"), ruby_module),
-        AssessmentFile::new(&options.writeup_file_name(), writeup::render_page(options)?),
-        AssessmentFile::new("autograde-Makefile", makefile),
-        AssessmentFile::new("autograde.tar", autograde_tar),
-    ];
-    files.extend(handout);
+    let page = writeup::render_page(options)?;
 
+    let write_error = || format!("cannot write {}", options.out.display());
     let mtime = now.timestamp().as_second().unsigned_abs();
-    write_tar(&options.out, &name, &files, mtime)
-        .with_context(|| format!("cannot write {}", options.out.display()))
-}
-
-/// Writes a tar archive to `path`, with all `files` in one top-level `directory`.
-fn write_tar(path: &Path, directory: &str, files: &[AssessmentFile], mtime: u64) -> io::Result<()> {
     let mut tar = TarWriter::new();
-    tar.add_directory(directory, mtime)?;
-    for file in files {
-        tar.add_file(
-            &Path::new(directory).join(&file.name),
-            &file.contents,
-            mtime,
-        )?;
+    tar.add_directory(&name, mtime).with_context(write_error)?;
+    let mut add_file = |file_name: &str, contents: &[u8]| {
+        tar.add_file(&Path::new(&name).join(file_name), contents, mtime)
+            .with_context(write_error)
+    };
+    add_file(&format!("{name}.yml"), yaml.as_bytes())?;
+    add_file(&format!("{name}.rb"), ruby_module.as_bytes())?;
+    add_file(&options.writeup_file_name(), page.as_bytes())?;
+    add_file("autograde-Makefile", makefile.as_bytes())?;
+    add_file("autograde.tar", &autograde_tar)?;
+    if let Some((file_name, contents)) = &handout {
+        add_file(file_name, contents)?;
     }
-    fs::write(path, tar.finish()?)
+    fs::write(&options.out, tar.finish()?).with_context(write_error)
 }
 
-/// Reads the handout, after checking that its file name needs no quoting in the YAML settings.
-fn read_handout(path: &Path) -> Result<AssessmentFile> {
+/// Returns the handout's file name and contents. The name must need no quoting in the settings.
+fn read_handout(path: &Path) -> Result<(&str, Vec<u8>)> {
     let name = path
         .file_name()
         .and_then(|name| name.to_str())
@@ -89,5 +66,5 @@ fn read_handout(path: &Path) -> Result<AssessmentFile> {
         path.display()
     );
     let contents = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
-    Ok(AssessmentFile::new(name, contents))
+    Ok((name, contents))
 }

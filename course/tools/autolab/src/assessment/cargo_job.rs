@@ -2,9 +2,7 @@
 
 use crate::job;
 use crate::options::Options;
-use anyhow::{Context, Result};
-use std::fs;
-use std::path::Path;
+use anyhow::Result;
 
 pub const SCRIPT_PATH: &str = "course/grade-with-cargo";
 /// The script and the files that it reads.
@@ -17,30 +15,18 @@ const MAKEFILE_TEMPLATE_PATH: &str = "course/tools/autolab/autograde-Makefile-ca
 
 /// Returns the job's Makefile, which is the template preceded by the instructor's settings.
 pub fn render_makefile(options: &Options) -> Result<String> {
-    let template = String::from_utf8(read_workspace_file(options, MAKEFILE_TEMPLATE_PATH)?)?;
-    let submission = options.grading.part.submission_file_name();
-    let args = options.cargo_script_args()?;
-    let rust_version = options.rust_version()?;
-    Ok(format!(
-        "HANDIN = {submission}\nOPTIONS = {args}\nRUST_VERSION = {rust_version}\n\n{template}"
-    ))
+    let settings = format!("OPTIONS = {}", options.cargo_script_args()?);
+    job::fill_template(options, MAKEFILE_TEMPLATE_PATH, &settings)
 }
 
 /// Returns the grader's `autograde.tar`, which has the dependencies' source code, with the script
 /// and the handout added.
 pub fn build_autograde_tar(options: &Options, handout: &[u8]) -> Result<Vec<u8>> {
-    let contents = JOB_PATHS.map(|path| read_workspace_file(options, path));
-    let contents = contents.into_iter().collect::<Result<Vec<_>>>()?;
-    let mut files = vec![(Path::new("handout.tar"), handout)];
-    for (path, bytes) in JOB_PATHS.iter().zip(&contents) {
-        files.push((Path::new(path), bytes));
+    let mut files = vec![("handout.tar", handout.to_vec())];
+    for path in JOB_PATHS {
+        files.push((path, job::read_workspace_file(options, path)?.into_bytes()));
     }
     job::build_autograde_tar(&options.grading, &files)
-}
-
-fn read_workspace_file(options: &Options, path: &str) -> Result<Vec<u8>> {
-    let path = options.grading.workspace.join(path);
-    fs::read(&path).with_context(|| format!("cannot read {} (check --workspace)", path.display()))
 }
 
 #[cfg(test)]

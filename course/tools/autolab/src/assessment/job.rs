@@ -24,19 +24,28 @@ const MAKEFILE_TEMPLATE_PATH: &str = "course/tools/autolab/autograde-Makefile";
 /// The platforms on which a grading job may run.
 const JOB_TARGET_TRIPLES: [&str; 2] = ["x86_64-unknown-linux-gnu", "aarch64-unknown-linux-gnu"];
 
-/// Returns the job's Makefile, which is the template preceded by the instructor's settings.
-/// `deadline_secs` is the time from the start of the job until the scores must have been printed.
+/// Returns the Makefile of a job that runs the grader. `deadline_secs` is the time from the start
+/// of the job until the scores must have been printed.
 pub fn render_makefile(options: &Options, deadline_secs: u64) -> Result<String> {
-    let path = options.grading.workspace.join(MAKEFILE_TEMPLATE_PATH);
-    let template = fs::read_to_string(&path)
-        .with_context(|| format!("cannot read {} (check --workspace)", path.display()))?;
+    let args = options.job_args();
+    let settings = format!("SECONDS = {deadline_secs}\nOPTIONS = {args}");
+    fill_template(options, MAKEFILE_TEMPLATE_PATH, &settings)
+}
+
+/// Returns the Makefile at `path`, preceded by its own `settings` and those that every job has.
+pub fn fill_template(options: &Options, path: &str, settings: &str) -> Result<String> {
+    let template = read_workspace_file(options, path)?;
     let submission = options.grading.part.submission_file_name();
-    let grader_args = options.job_args();
     let rust_version = options.rust_version()?;
     Ok(format!(
-        "HANDIN = {submission}\nSECONDS = {deadline_secs}\nOPTIONS = {grader_args}\n\
-         RUST_VERSION = {rust_version}\n\n{template}"
+        "HANDIN = {submission}\n{settings}\nRUST_VERSION = {rust_version}\n\n{template}"
     ))
+}
+
+pub fn read_workspace_file(options: &Options, path: &str) -> Result<String> {
+    let path = options.grading.workspace.join(path);
+    fs::read_to_string(&path)
+        .with_context(|| format!("cannot read {} (check --workspace)", path.display()))
 }
 
 /// Returns the contents of `autograde.tar`, which holds the workspace without the files that
@@ -46,7 +55,7 @@ pub fn render_makefile(options: &Options, deadline_secs: u64) -> Result<String> 
 /// archive remains valid for archives that are generated later.
 pub fn build_autograde_tar(
     grading: &grade::Options,
-    other_files: &[(&Path, &[u8])],
+    other_files: &[(&str, Vec<u8>)],
 ) -> Result<Vec<u8>> {
     let temp_dir = tempfile::Builder::new()
         .prefix("assessment-")
@@ -71,7 +80,7 @@ pub fn build_autograde_tar(
 fn pack_as_nested_tar(
     directory: &Path,
     hidden: Option<&HiddenTests>,
-    other_files: &[(&Path, &[u8])],
+    other_files: &[(&str, Vec<u8>)],
 ) -> io::Result<Vec<u8>> {
     let mut inner = TarWriter::new();
     inner.add_tree(directory)?;
@@ -84,7 +93,7 @@ fn pack_as_nested_tar(
         outer.add_file(&path, source.as_bytes(), FIXED_MTIME)?;
     }
     for (path, contents) in other_files {
-        outer.add_file(path, contents, FIXED_MTIME)?;
+        outer.add_file(Path::new(path), contents, FIXED_MTIME)?;
     }
     outer.finish()
 }
