@@ -1,7 +1,8 @@
 //! The command-line options and their validation.
 
-use crate::rust_version::RustVersion;
+use crate::rust_version;
 use anyhow::{Context, Result, bail, ensure};
+use cargo_metadata::semver::Version;
 use clap::{CommandFactory, FromArgMatches, Parser};
 use grade::{Clock, HiddenFeedback};
 use jiff::tz::TimeZone;
@@ -65,8 +66,8 @@ pub struct Options {
     pub handout: Option<PathBuf>,
     /// The Rust version with which submissions are graded, such as 1.95.0 [default: this machine's
     /// version]
-    #[arg(long, value_name = "VERSION")]
-    rust_version: Option<RustVersion>,
+    #[arg(long, value_name = "VERSION", value_parser = rust_version::parse)]
+    rust_version: Option<Version>,
     #[arg(help = format!(
         "The percentage of its points that a submission loses for each day late \
          [default: {LATE_PENALTY_PERCENT_PER_DAY}, but on Gradescope only with --late-days]"
@@ -157,8 +158,9 @@ impl Options {
     }
 
     /// Returns the Rust version that the autograder's image must install.
-    pub fn rust_version(&self) -> Result<RustVersion> {
-        self.rust_version.map_or_else(RustVersion::detect, Ok)
+    pub fn rust_version(&self) -> Result<Version> {
+        let chosen = self.rust_version.clone();
+        chosen.map_or_else(rust_version::detect, Ok)
     }
 
     /// Returns the command-line arguments for the grader in each job.

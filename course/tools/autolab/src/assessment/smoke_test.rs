@@ -3,7 +3,7 @@
 
 use crate::cargo_job::SCRIPT_PATH;
 use crate::options::Options;
-use crate::rust_version::RustVersion;
+use crate::rust_version;
 use anyhow::{Context, Result, ensure};
 use grade::GradingResult;
 use handin::tar_writer::{FIXED_MTIME, TarWriter};
@@ -18,7 +18,7 @@ const SOLUTION_DIR: &str = "course/right/terse";
 /// Rust than this machine does, this only prints a note.
 pub fn grade_one_test(options: &Options) -> Result<()> {
     let version = options.rust_version()?;
-    if RustVersion::detect().ok() != Some(version) {
+    if rust_version::detect().ok().as_ref() != Some(&version) {
         println!("note: the grader was not tried, because this machine's Rust is not {version}.");
         return Ok(());
     }
