@@ -104,23 +104,24 @@ pub fn contains_any(text: &str, messages: &[&str]) -> bool {
     messages.iter().any(|message| text.contains(message))
 }
 
+/// Returns a failure as a test would report it, without a diagnosis or a failure report.
+#[cfg(test)]
+pub fn reported_failure(message: &str, lacks_threads: bool) -> TestFailure {
+    TestFailure::Failed {
+        failure: Box::new(harness::Failure::from_message(message)),
+        offset: 0,
+        actions: Default::default(),
+        lacks_threads,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use harness::Failure;
 
     fn ended_with_wait_status(status: i32) -> TestFailure {
         TestFailure::Ended {
             status: Some(ExitStatus::from_raw(status)),
-        }
-    }
-
-    fn reported_failure(message: &str, lacks_threads: bool) -> TestFailure {
-        TestFailure::Failed {
-            failure: Box::new(Failure::from_message(message)),
-            offset: 0,
-            actions: Default::default(),
-            lacks_threads,
         }
     }
 

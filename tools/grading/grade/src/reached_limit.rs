@@ -73,22 +73,12 @@ impl fmt::Display for ReachedLimit {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::machine_failure::reported_failure;
     use crate::options::parse_test_command_line;
-    use harness::record::actions::Steps;
     use std::time::Duration;
 
     const MEMORY: Option<ReachedLimit> = Some(ReachedLimit::Memory { mib: 100 });
     const THREADS: Option<ReachedLimit> = Some(ReachedLimit::Threads { count: 400 });
-
-    /// Returns a failure as a test would report it, without a diagnosis or a failure report.
-    fn failure_with_message(message: &str) -> TestFailure {
-        TestFailure::Failed {
-            failure: Box::new(Failure::from_message(message)),
-            offset: 0,
-            actions: Steps::NONE,
-            lacks_threads: false,
-        }
-    }
 
     fn find(failure: &TestFailure, output: &str) -> Option<ReachedLimit> {
         let options = parse_test_command_line("--memory 100 --processes 400");
@@ -109,7 +99,7 @@ mod tests {
     #[test]
     fn output_does_not_explain_any_other_failure() {
         let output = "memory allocation of 8 bytes failed";
-        let find_reported = |message| find(&failure_with_message(message), output);
+        let find_reported = |message| find(&reported_failure(message, false), output);
         assert_eq!(find_reported("get wrong value"), None);
         assert_eq!(find_reported("failed to spawn thread"), THREADS);
         let unwrapped = "on an `Err` value: Os { code: 11, kind: WouldBlock, message: ";

@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant, SystemTime};
 use tempfile::TempDir;
+use walkdir::WalkDir;
 
 /// The directories of the packages that the grader asks cargo to build.
 const STUB_PACKAGE_DIRS: [&str; 9] = [
@@ -74,14 +75,6 @@ impl StubLabWorkspace {
 
     fn write_file(&self, relative: &str, text: &str) {
         handin::write_atomically(&self.path(relative), text).expect("cannot write a file");
-    }
-
-    /// Writes a submission whose four files are empty, and returns its path.
-    fn write_empty_submission(&self) -> PathBuf {
-        for file in ["raft.rs", "server.rs", "client.rs", "common.rs"] {
-            self.write_file(&format!("submission/{file}"), "");
-        }
-        self.path("submission")
     }
 
     /// Returns a command that runs in the stub workspace, for a user who keeps cargo's files in
@@ -213,15 +206,24 @@ fn a_second_run_can_reuse_the_work_and_cache_dirs() {
     }
 }
 
-/// Starts to grade a submission with `command`, and returns once the build has begun to hang.
-fn start_hanging_build(lab: &StubLabWorkspace, mut command: Command) -> Child {
+/// Starts to grade a submission, and returns once the build has begun to hang. `signal_option` is
+/// an option of `env` that sets how the grader handles signals, such as `--ignore-signal=HUP`.
+fn start_hanging_build(lab: &StubLabWorkspace, signal_option: &str) -> Child {
     let hanging_build_script = "fn main() {
         std::fs::write(\"started\", \"\").unwrap();
         std::thread::sleep(std::time::Duration::from_secs(600));
     }";
     lab.write_file("lab/labgob/build.rs", hanging_build_script);
-    let grader = command
-        .arg(lab.write_empty_submission())
+    for file in lab::STUDENT_FILES {
+        lab.write_file(&format!("submission/{}", file.name), "");
+    }
+    let grade = lab.grade_command("handin");
+    let grader = lab
+        .command("env")
+        .arg(signal_option)
+        .arg(grade.get_program())
+        .args(grade.get_args())
+        .arg(lab.path("submission"))
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()
@@ -234,25 +236,11 @@ fn start_hanging_build(lab: &StubLabWorkspace, mut command: Command) -> Child {
     grader
 }
 
-/// Returns a command that runs `command` through `env`, with an `option` such as
-/// `--ignore-signal=HUP` that sets how it handles signals.
-fn with_signal_option(option: &str, command: &Command) -> Command {
-    let mut env = Command::new("env");
-    env.arg(option)
-        .arg(command.get_program())
-        .args(command.get_args());
-    for (name, value) in command.get_envs() {
-        env.env(name, value.unwrap_or_default());
-    }
-    env
-}
-
 #[test]
 fn an_interrupted_grader_exits_promptly_during_a_build() {
     for signal in [Signal::INT, Signal::TERM, Signal::HUP] {
         let lab = StubLabWorkspace::new();
-        let command = with_signal_option("--default-signal", &lab.grade_command("handin"));
-        let grader = start_hanging_build(&lab, command);
+        let grader = start_hanging_build(&lab, "--default-signal");
 
         let interrupted = Instant::now();
         kill_process(Pid::from_child(&grader), signal).expect("cannot signal the grader");
@@ -271,8 +259,7 @@ fn an_interrupted_grader_exits_promptly_during_a_build() {
 #[test]
 fn a_grader_under_nohup_survives_a_hangup() {
     let lab = StubLabWorkspace::new();
-    let command = with_signal_option("--ignore-signal=HUP", &lab.grade_command("handin"));
-    let mut grader = start_hanging_build(&lab, command);
+    let mut grader = start_hanging_build(&lab, "--ignore-signal=HUP");
     let pid = Pid::from_child(&grader);
 
     kill_process(pid, Signal::HUP).expect("cannot signal the grader");
@@ -289,28 +276,22 @@ fn a_grader_under_nohup_survives_a_hangup() {
 fn a_score_that_cannot_be_written_is_an_error() {
     let lab = StubLabWorkspace::new();
     lab.write_file("empty/notes", "");
-    let run = |configure: &dyn Fn(&mut Command)| {
+    let grade = || {
         let mut command = lab.grade_command("handin");
-        configure(command.arg(lab.path("empty")));
-        let output = command.output().expect("cannot start the grader");
-        output.status.code()
+        command.arg(lab.path("empty"));
+        command
     };
-    assert_eq!(run(&|_| {}), Some(0));
-
+    let exit_code = |command: &mut Command| command.output().unwrap().status.code();
     let closed_pipe = || std::io::pipe().expect("cannot create a pipe").1;
-    let full_disk = || fs::File::create("/dev/full").expect("cannot open /dev/full");
-    let to_closed_pipes = |command: &mut Command| {
-        command.stdout(closed_pipe()).stderr(closed_pipe());
-    };
-    let to_full_disk = |command: &mut Command| {
-        command.stdout(full_disk());
-    };
-    let results_to_full_disk = |command: &mut Command| {
-        command.args(["--gradescope", "/dev/full"]);
-    };
-    assert_eq!(run(&to_closed_pipes), Some(1));
-    assert_eq!(run(&to_full_disk), Some(1));
-    assert_eq!(run(&results_to_full_disk), Some(1));
+    let full_disk = fs::File::create("/dev/full").expect("cannot open /dev/full");
+    assert_eq!(exit_code(&mut grade()), Some(0));
+    for command in [
+        grade().stdout(closed_pipe()).stderr(closed_pipe()),
+        grade().stdout(full_disk),
+        grade().args(["--gradescope", "/dev/full"]),
+    ] {
+        assert_eq!(exit_code(command), Some(1), "{command:?}");
+    }
 }
 
 /// A disk error while reading the submission is not the student's fault, so it gives no score. The
@@ -372,16 +353,11 @@ fn uses_the_users_crate_sources_but_no_other_cargo_settings() {
 
 /// Returns the files with the given extension anywhere under `dir`.
 fn find_artifacts(dir: &Path, extension: &str) -> Vec<PathBuf> {
-    let mut artifacts = Vec::new();
-    for entry in fs::read_dir(dir).expect("cannot list the build directory") {
-        let path = entry.expect("cannot list the build directory").path();
-        if path.is_dir() {
-            artifacts.extend(find_artifacts(&path, extension));
-        } else if path.extension().is_some_and(|found| found == extension) {
-            artifacts.push(path);
-        }
-    }
-    artifacts
+    WalkDir::new(dir)
+        .into_iter()
+        .map(|entry| entry.expect("cannot list the build directory").into_path())
+        .filter(|path| path.extension().is_some_and(|found| found == extension))
+        .collect()
 }
 
 #[test]
