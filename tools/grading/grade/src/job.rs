@@ -26,7 +26,6 @@ use crate::starter;
 use crate::submission::describe_other_copies;
 use crate::work_dir::WorkDir;
 use anyhow::{Context, Result, anyhow};
-use execute::TestRunners;
 use handin::{Solution, handout};
 use lab::GradedTest;
 use parking_lot::Mutex;
@@ -200,24 +199,12 @@ impl GradingJob {
             print_line(&format!("warning: {warning}"));
         }
 
-        let workspace = self.work_dir.workspace_dir();
-        let runner_for = |binary| TestRunner {
-            options: &self.options,
-            workspace: &workspace,
-            binary,
-            scratch_root: self.work_dir.root(),
-            user: self.test_user,
-        };
-        let runners = TestRunners {
-            lab_tests: runner_for(&binaries.tests),
-            hidden_tests: binaries.hidden_tests.as_deref().map(runner_for),
-        };
-        self.run_tests(&runners, &job_monitor)?;
+        self.run_tests(&binaries, &job_monitor)?;
 
         if let Some(duration) = self.options.hunt_duration()
             && let Some(binary) = &binaries.hunt
         {
-            let hunt = match self.run_hunt(&runner_for(binary), duration) {
+            let hunt = match self.run_hunt(&self.runner_for(binary), duration) {
                 Ok(hunt) => hunt,
                 Err(error) if self.options.hunt_points > 0.0 => {
                     return Err(error.context("the hunt has no result"));
@@ -228,13 +215,24 @@ impl GradingJob {
             self.scoreboard.lock().result.hunt = Some(hunt);
         }
         if let Some(binary) = &binaries.cost {
-            let inefficiencies = runner_for(binary).find_inefficiencies(self.time_left());
+            let inefficiencies = self
+                .runner_for(binary)
+                .find_inefficiencies(self.time_left());
             self.scoreboard.lock().result.wastes = inefficiencies
                 .iter()
                 .map(|sentence| replace_control_chars(sentence))
                 .collect();
         }
         Ok(())
+    }
+
+    fn runner_for<'a>(&'a self, binary: &'a Path) -> TestRunner<'a> {
+        TestRunner {
+            options: &self.options,
+            work_dir: &self.work_dir,
+            binary,
+            user: self.test_user,
+        }
     }
 
     /// Reads the submission and checks its source text. Returns `None` if it was rejected.

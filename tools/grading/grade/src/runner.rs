@@ -9,6 +9,7 @@ use crate::reaper;
 use crate::results::{PassedRun, REVIEW_MARKER, Reason};
 use crate::sandbox::{self, ProcessKind, SandboxPolicy};
 use crate::sanitize::OutputBuffer;
+use crate::work_dir::WorkDir;
 use anyhow::{Context, Result, bail};
 use harness::{
     FinishedTest, GradingOptions, LeakPolicy, PassedLine, SimulatedRun, TestFailure, TestPass,
@@ -48,11 +49,9 @@ impl TestOutput {
 /// Runs the tests in one binary in the sandbox.
 pub struct TestRunner<'a> {
     pub options: &'a Options,
-    /// The workspace copy in which the submission was built.
-    pub workspace: &'a Path,
+    /// Has the workspace copy in which the submission was built, and each test's scratch folder.
+    pub work_dir: &'a WorkDir,
     pub binary: &'a Path,
-    /// The folder in which each test gets a scratch folder.
-    pub scratch_root: &'a Path,
     /// The user to run tests as, or `None` for the grader's own user.
     pub user: Option<u32>,
 }
@@ -156,10 +155,7 @@ impl TestRunner<'_> {
             scenario: Some(trial.scenario.to_string()),
             ..SimulatedRun::default()
         };
-        let function = match self.options.part.lab() {
-            Lab::Two => "hunt_raft",
-            Lab::Three => "hunt_kvraft",
-        };
+        let function = &format!("hunt_{}", self.options.part.lab().package());
         let TestOutput { test, output, .. } =
             self.run_sandboxed(function, timeout, Some(simulation), LeakPolicy::Ignore)?;
         if let Err(failure) = &test.result
@@ -182,7 +178,7 @@ impl TestRunner<'_> {
 
     /// Creates an empty folder in which a test may write files.
     fn create_scratch_dir(&self) -> std::io::Result<TempDir> {
-        let dir = TempDir::with_prefix_in("scratch-", self.scratch_root)?;
+        let dir = TempDir::with_prefix_in("scratch-", self.work_dir.root())?;
         std::os::unix::fs::chown(dir.path(), self.user, self.user)?;
         Ok(dir)
     }
@@ -203,12 +199,13 @@ impl TestRunner<'_> {
             .create_scratch_dir()
             .context("cannot create a scratch folder for the test")?;
         let scratch = scratch_dir.path();
+        let workspace = self.work_dir.workspace_dir();
         let mut command = sandbox::sandboxed_command(&SandboxPolicy {
             kind: ProcessKind::Test,
             // The harness limits the memory that a test really uses.
             max_data_bytes: None,
             max_processes: existing_threads + self.options.processes,
-            readable: vec![self.binary.into(), self.workspace.into()],
+            readable: vec![self.binary.into(), workspace.clone()],
             writable: vec![scratch.into()],
             user: self.user,
             command_line: vec![self.binary.into()],
@@ -220,7 +217,7 @@ impl TestRunner<'_> {
             test: function,
             limit: timeout,
             trust: TrustLevel::Foreign,
-            workspace: Some(self.workspace),
+            workspace: Some(&workspace),
             simulation,
             left_threads: leak_policy,
             grading: Some(GradingOptions {

@@ -1,6 +1,7 @@
 //! Executes the planned test runs in order, and prints the result of each.
 
 use super::{GradingJob, MIN_TIME_TO_START_SIMULATION};
+use crate::build::SubmissionBinaries;
 use crate::console::{ensure_output_was_written, print_line, print_text, wrap};
 use crate::cpu_contention::{ContentionMonitor, describe_current_contention};
 use crate::hidden_tests::{HiddenFeedback, is_hidden_test};
@@ -25,19 +26,13 @@ use std::time::{Duration, Instant};
 /// What students see instead of the failure message of a hidden test.
 const WITHHELD_DETAILS_MESSAGE: &str = "this test is hidden, so its messages are not shown";
 
-/// The runners for the two binaries that have graded tests.
-pub(super) struct TestRunners<'a> {
-    pub lab_tests: TestRunner<'a>,
-    pub hidden_tests: Option<TestRunner<'a>>,
-}
-
 impl GradingJob {
     /// Performs all planned test runs, and records the results in the scoreboard.
     ///
     /// `job_monitor` has been watching the machine since before the build.
     pub(super) fn run_tests(
         &self,
-        runners: &TestRunners<'_>,
+        binaries: &SubmissionBinaries,
         job_monitor: &ContentionMonitor,
     ) -> Result<()> {
         let mut queue = VecDeque::from(self.plan.clone());
@@ -62,11 +57,11 @@ impl GradingJob {
             }
             let test = run.test;
             let budget = self.time_budget_for(&run, &queue);
-            let runner = match &runners.hidden_tests {
-                Some(runner) if is_hidden_test(test) => runner,
-                _ => &runners.lab_tests,
+            let binary = match &binaries.hidden_tests {
+                Some(binary) if is_hidden_test(test) => binary,
+                _ => &binaries.tests,
             };
-            let result = self.execute_run(runner, &run, budget, job_monitor)?;
+            let result = self.execute_run(&self.runner_for(binary), &run, budget, job_monitor)?;
             let action = next_action(&run, result)
                 .with_context(|| format!("{:?} has no result", test.problem))?;
             match action {
