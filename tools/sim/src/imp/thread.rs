@@ -2,9 +2,7 @@
 
 use super::context::{self, Context};
 use super::inbox::WakeupSlot;
-use backtrace::Backtrace;
 use std::cell::Cell;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering};
 
 /// A simulated thread. These values are leaked, so references to them are `'static`.
@@ -15,20 +13,9 @@ pub(crate) struct Thread {
     pub(crate) wakeup_slot: WakeupSlot,
     /// The saved state from which the thread resumes, if it runs in a fiber.
     pub(crate) context: Context,
-    /// The thread stores its backtrace here when another thread requests it.
-    pub(crate) captured_backtrace: Mutex<Option<CapturedBacktrace>>,
-    /// The backtraces that the `wakeups` module has collected for this thread, if it wants them.
-    pub(crate) wakeup_backtraces: Mutex<Option<Vec<Vec<usize>>>>,
     kernel_id: AtomicI32,
     /// See [`crate::set_thread_tag`].
     tag: AtomicUsize,
-}
-
-/// A thread's description and unsymbolized backtrace, which the thread captures itself.
-pub(crate) struct CapturedBacktrace {
-    /// The result of calling `Hooks::describe` on the thread.
-    pub(crate) description: Option<String>,
-    pub(crate) backtrace: Backtrace,
 }
 
 thread_local! {
@@ -82,8 +69,6 @@ impl Thread {
             id,
             wakeup_slot: WakeupSlot::new(),
             context: Context::new(),
-            captured_backtrace: Mutex::new(None),
-            wakeup_backtraces: Mutex::new(None),
             kernel_id: AtomicI32::new(0),
             tag: AtomicUsize::new(0),
         }))

@@ -76,6 +76,8 @@ pub(crate) struct ThreadEntry {
     pub(crate) kernel_thread: Option<libc::pthread_t>,
     /// The thread's stack, or `None` for the root thread, whose stack was allocated by libc.
     pub(crate) stack: Option<Stack>,
+    /// The backtraces that the `wakeups` module has collected for this thread, if it wants them.
+    pub(crate) wakeup_backtraces: Option<Vec<Vec<usize>>>,
 }
 
 impl ThreadEntry {
@@ -107,7 +109,8 @@ impl ThreadEntry {
         self.state != ThreadState::Exited
     }
 
-    fn has_tls(&self) -> bool {
+    /// Returns whether the thread has started and has not exited.
+    pub(crate) fn has_tls(&self) -> bool {
         self.is_alive() && self.thread.has_started()
     }
 
@@ -181,6 +184,7 @@ impl ThreadTable {
             is_daemon: false,
             kernel_thread: None,
             stack: None,
+            wakeup_backtraces: None,
         });
         if state == ThreadState::Ready {
             self.ready.push(thread.id);
@@ -411,9 +415,8 @@ impl ThreadTable {
     }
 
     /// Returns the thread that [`wake_futex`](Self::wake_futex) would wake first.
-    pub(crate) fn first_futex_waiter(&mut self, address: usize) -> Option<&'static Thread> {
-        let id = self.futex_queues.first_waiter(address)?;
-        Some(self.get(id).thread)
+    pub(crate) fn first_futex_waiter(&mut self, address: usize) -> Option<usize> {
+        self.futex_queues.first_waiter(address)
     }
 
     /// Marks a thread as exited, and wakes the thread that is joining it.

@@ -1,12 +1,12 @@
 //! Queries about simulated threads: their names, stacks, backtraces and locks.
 
+use super::backtraces;
 use super::simulation::with_simulation;
 use crate::imp::lock_owners::{self, PROBE_LOCK_COUNT};
 use crate::imp::stacks::Stack;
 use crate::imp::symbolize::SymbolCache;
-use crate::imp::thread::{CapturedBacktrace, Thread, is_simulated, unsimulated};
+use crate::imp::thread::{Thread, is_simulated, unsimulated};
 use crate::imp::thread_table::ThreadState;
-use crate::imp::{backtraces, progress};
 use crate::options::{BlockedThread, Frame};
 
 /// Returns the ID and name of each live thread.
@@ -33,8 +33,8 @@ pub(crate) fn thread_backtraces(me: &'static Thread, ids: &[usize]) -> Vec<Vec<F
     unsimulated(|| {
         let mut cache = SymbolCache::default();
         for (frames, id) in frames.iter_mut().zip(ids) {
-            if let Some(captured) = capture_backtrace(me, *id) {
-                *frames = cache.symbolize(backtraces::addresses_of(&captured.backtrace));
+            if let Some(captured) = backtraces::request(me, *id) {
+                *frames = cache.symbolize(captured.addresses.into_iter());
             }
         }
     });
@@ -43,23 +43,7 @@ pub(crate) fn thread_backtraces(me: &'static Thread, ids: &[usize]) -> Vec<Vec<F
 
 /// Returns the description of thread `id`, unless it has not started or has exited.
 pub(crate) fn describe_thread(me: &'static Thread, id: usize) -> Option<String> {
-    unsimulated(|| capture_backtrace(me, id)?.description)
-}
-
-/// Lets thread `id` capture its description and backtrace. Call this in unsimulated mode.
-fn capture_backtrace(me: &'static Thread, id: usize) -> Option<CapturedBacktrace> {
-    let (thread, describe) = with_simulation(|sim| {
-        let entry = sim.threads.get(id);
-        if !entry.is_alive() || !entry.thread.has_started() {
-            return None;
-        }
-        sim.backtrace_collector = Some(me);
-        Some((entry.thread, sim.hooks.describe))
-    })?;
-    let captured = backtraces::request_from_thread(me, thread, describe);
-    with_simulation(|sim| sim.backtrace_collector = None);
-    progress::set_running_kernel_id(me.kernel_id());
-    captured
+    unsimulated(|| backtraces::request(me, id)?.description)
 }
 
 /// Lists the threads that are sleeping or blocked.

@@ -1,11 +1,11 @@
 //! Records the waits for locks whose holders are sleeping or blocked. The harness uses these to
 //! explain why a solution is slow.
 
+use super::backtraces::{self, CapturedBacktrace};
 use super::simulation::{RecordedLockWait, with_simulation};
 use crate::imp::clock::Clock;
 use crate::imp::symbolize::SymbolCache;
-use crate::imp::thread::{CapturedBacktrace, Thread, unsimulated};
-use crate::imp::{backtraces, progress};
+use crate::imp::thread::{Thread, unsimulated};
 use crate::options::{Frame, LockWait, MAX_LOCK_WAITS};
 use std::time::Duration;
 
@@ -28,7 +28,6 @@ pub(super) fn record_current_waits(me: &'static Thread) {
     });
     // Extend the waits that already have a record, and collect the others.
     let new_waits = with_simulation(|sim| {
-        sim.backtrace_collector = Some(me);
         let records = sim.lock_waits.get_or_insert_default();
         let capacity_left = MAX_LOCK_WAITS.saturating_sub(records.len());
         let mut new_waits = Vec::new();
@@ -47,19 +46,11 @@ pub(super) fn record_current_waits(me: &'static Thread) {
             key,
             since,
             until,
-            waiter: request_backtrace(me, key.waiter),
-            blocker: request_backtrace(me, key.blocker),
+            waiter: backtraces::request(me, key.waiter),
+            blocker: backtraces::request(me, key.blocker),
         };
         with_simulation(|sim| sim.lock_waits.get_or_insert_default().push(record));
     }
-    with_simulation(|sim| sim.backtrace_collector = None);
-    progress::set_running_kernel_id(me.kernel_id());
-}
-
-fn request_backtrace(me: &'static Thread, id: usize) -> Option<CapturedBacktrace> {
-    let (thread, describe) =
-        with_simulation(|sim| (sim.threads.get(id).thread, sim.hooks.describe));
-    unsimulated(|| backtraces::request_from_thread(me, thread, describe))
 }
 
 /// Stops recording, and returns the recorded waits with symbolized backtraces.
@@ -86,6 +77,6 @@ pub(crate) fn finish_recording() -> Vec<LockWait> {
 
 /// Returns the captured thread's description and its symbolized backtrace.
 fn symbolize_capture(cache: &mut SymbolCache, captured: CapturedBacktrace) -> (String, Vec<Frame>) {
-    let frames = cache.symbolize(backtraces::addresses_of(&captured.backtrace));
+    let frames = cache.symbolize(captured.addresses.into_iter());
     (captured.description.unwrap_or_default(), frames)
 }

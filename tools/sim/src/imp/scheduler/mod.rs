@@ -9,6 +9,8 @@
 //! The scheduler has no thread of its own. Its functions are called by the running thread, which is
 //! the parameter `me` throughout.
 
+pub(super) mod backtraces;
+pub(super) mod deadlock;
 pub(super) mod inspection;
 pub(super) mod lifecycle;
 pub(super) mod lock_waits;
