@@ -159,7 +159,9 @@ pub(crate) struct ThreadTable {
 /// read after the simulation has ended.
 static PEAK_THREAD_COUNT: AtomicUsize = AtomicUsize::new(0);
 
-pub(crate) fn peak_thread_count() -> usize {
+/// Returns the largest number of simulated threads that were alive at the same time, or 0 if no
+/// simulation has run. Any thread may call this, even after the simulation has ended.
+pub fn peak_thread_count() -> usize {
     PEAK_THREAD_COUNT.load(Ordering::Relaxed)
 }
 
@@ -267,10 +269,10 @@ impl ThreadTable {
 
     /// Returns the threads that hold at least one lock. The list is short, even if the simulation
     /// has thousands of threads.
-    pub(crate) fn threads_holding_locks(&self) -> Vec<&'static Thread> {
+    pub(crate) fn threads_holding_locks(&self) -> Vec<usize> {
         self.iter()
             .filter(|entry| entry.holds_any_lock())
-            .map(|entry| entry.thread)
+            .map(|entry| entry.thread.id)
             .collect()
     }
 
@@ -283,12 +285,10 @@ impl ThreadTable {
         unsafe { lock_owners::awaited_lock(self.get(id).thread, futex) }
     }
 
-    fn lock_holder_among(&self, candidates: &[&Thread], id: usize) -> Option<usize> {
+    fn lock_holder_among(&self, candidates: &[usize], id: usize) -> Option<usize> {
         let lock = self.awaited_lock(id)?;
-        candidates
-            .iter()
-            .find(|candidate| self.get(candidate.id).holds_lock(lock))
-            .map(|holder| holder.id)
+        let holds_lock = |candidate: &usize| self.get(*candidate).holds_lock(lock);
+        candidates.iter().copied().find(holds_lock)
     }
 
     /// Returns the waits for locks whose holders are sleeping or are blocked on something other
@@ -308,7 +308,7 @@ impl ThreadTable {
 
     fn find_wait_on_blocked_holder(
         &self,
-        holders: &[&Thread],
+        holders: &[usize],
         waiter: &ThreadEntry,
     ) -> Option<LockWaitKey> {
         let next_holder = |id: &usize| self.lock_holder_among(holders, *id);

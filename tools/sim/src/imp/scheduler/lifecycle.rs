@@ -166,7 +166,12 @@ pub(crate) fn set_thread_name(id: usize, name: &str) {
     with_simulation(|sim| sim.threads.get_mut(id).name = name.to_string());
 }
 
-/// Excludes the calling thread from deadlock detection.
-pub(crate) fn mark_daemon(me: &'static Thread) {
-    with_simulation(|sim| sim.threads.get_mut(me.id).is_daemon = true);
+/// Marks the calling thread as a daemon, which deadlock detection ignores.
+///
+/// Use this for threads that only monitor the others. If all other threads are blocked without a
+/// timeout, the simulation is deadlocked even if a daemon is due to wake up.
+pub fn mark_daemon() {
+    if let Some(me) = thread::current_if_intercepted() {
+        with_simulation(|sim| sim.threads.get_mut(me.id).is_daemon = true);
+    }
 }

@@ -5,7 +5,7 @@ use super::backtraces::{self, CapturedBacktrace};
 use super::simulation::{RecordedLockWait, with_simulation};
 use crate::imp::clock::Clock;
 use crate::imp::symbolize::SymbolCache;
-use crate::imp::thread::{Thread, unsimulated};
+use crate::imp::thread::{Thread, is_intercepted, unsimulated};
 use crate::options::{Frame, LockWait, MAX_LOCK_WAITS};
 use std::time::Duration;
 
@@ -13,9 +13,14 @@ use std::time::Duration;
 /// already has a record. This is enough because a simulation rarely has more threads than this.
 const RECENT_WAITS_TO_SEARCH: usize = 200;
 
-/// Starts recording lock waits, and discards any earlier records.
-pub(crate) fn start_recording() {
-    with_simulation(|sim| sim.lock_waits = Some(Vec::new()));
+/// Starts recording every wait for a lock whose holder is sleeping or blocked, and discards any
+/// waits recorded earlier.
+///
+/// Recording does not affect the run. Does nothing if the calling thread is not simulated.
+pub fn record_lock_waits() {
+    if is_intercepted() {
+        with_simulation(|sim| sim.lock_waits = Some(Vec::new()));
+    }
 }
 
 /// Records the threads that will be waiting for a lock while the clock advances to the next
@@ -53,8 +58,12 @@ pub(super) fn record_current_waits(me: &'static Thread) {
     }
 }
 
-/// Stops recording, and returns the recorded waits with symbolized backtraces.
-pub(crate) fn finish_recording() -> Vec<LockWait> {
+/// Stops the recording that [`record_lock_waits`] started, and returns the first
+/// [`MAX_LOCK_WAITS`] waits in the order in which they began.
+pub fn take_lock_waits() -> Vec<LockWait> {
+    if !is_intercepted() {
+        return Vec::new();
+    }
     let records = with_simulation(|sim| sim.lock_waits.take()).unwrap_or_default();
     let mut cache = SymbolCache::default();
     unsimulated(|| {

@@ -1,6 +1,6 @@
 //! Lets a test's callback stall threads at preemption points of its choice.
 
-use super::simulation::with_simulation;
+use super::simulation::{if_simulated, with_simulation};
 use super::switching::apply_decision;
 use crate::imp::preemption_points::{self, PointSubscriber};
 use crate::imp::thread::Thread;
@@ -9,13 +9,18 @@ use crate::imp::unsimulated;
 use crate::options::{PointVisit, StallDecision, StallHook};
 use crate::strategy::policy::PreemptionPoint;
 
-/// Installs or removes the hook.
-pub(crate) fn set_stall_hook(hook: Option<StallHook>) {
-    with_simulation(|sim| sim.stall_hook = hook);
-    preemption_points::set_ids_depend_on_stack_depth(hook.is_some());
-    if hook.is_some() {
-        preemption_points::subscribe_to_all(PointSubscriber::StallHook);
-    }
+/// Installs or removes a callback that may stall threads at preemption points.
+///
+/// While a hook is installed, a point's ID also depends on the depth of the stack, which separates
+/// the callers of a helper such as `fn lock(&self)`.
+pub fn set_stall_hook(hook: Option<StallHook>) {
+    if_simulated(|sim| {
+        sim.stall_hook = hook;
+        preemption_points::set_ids_depend_on_stack_depth(hook.is_some());
+        if hook.is_some() {
+            preemption_points::subscribe_to_all(PointSubscriber::StallHook);
+        }
+    });
 }
 
 /// Stalls the calling thread if the hook asks for that at `point`.

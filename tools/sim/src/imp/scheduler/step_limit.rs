@@ -1,9 +1,9 @@
 //! Tells the test harness when threads keep running although the test makes no progress.
 
-use super::simulation::with_simulation;
+use super::simulation::{if_simulated, with_simulation};
 use crate::imp::arena;
 use crate::imp::step_count::WAKEUP_WEIGHT;
-use crate::imp::thread::{Thread, is_simulated, unsimulated};
+use crate::imp::thread::{Thread, unsimulated};
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -20,18 +20,13 @@ pub fn set_step_limit_hook(hook: fn(&[usize])) {
 
 /// Restarts the count of steps (see [`set_step_limit_hook`]). This does not affect the run.
 pub fn note_progress() {
-    if is_simulated() {
-        with_simulation(|sim| sim.step_count.reset(sim.clock.elapsed()));
-    }
+    if_simulated(|sim| sim.step_count.reset(sim.clock.elapsed()));
 }
 
 /// Returns the virtual time since the count of steps last started (see [`set_step_limit_hook`]), or
 /// zero on a thread that is not simulated.
 pub fn time_without_progress() -> Duration {
-    if !is_simulated() {
-        return Duration::ZERO;
-    }
-    with_simulation(|sim| Duration::from_nanos(sim.clock.elapsed() - sim.step_count.start_time))
+    if_simulated(|sim| Duration::from_nanos(sim.clock.elapsed() - sim.step_count.start_time))
 }
 
 /// Returns how much work the simulated threads have done, or 0 on any other thread. The unit is the
@@ -39,10 +34,7 @@ pub fn time_without_progress() -> Duration {
 ///
 /// The work of a thread does not count once its [tag is retired](crate::retire_tag).
 pub fn work_done() -> u64 {
-    if !is_simulated() {
-        return 0;
-    }
-    with_simulation(|sim| sim.work / WAKEUP_WEIGHT)
+    if_simulated(|sim| sim.work / WAKEUP_WEIGHT)
 }
 
 /// Counts a step of the running thread, and calls the hook if that reaches the limit.

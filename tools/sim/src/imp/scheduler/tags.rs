@@ -1,7 +1,7 @@
 //! Thread tags, with which a test marks the threads that run the code under test.
 
-use super::simulation::with_simulation;
-use crate::imp::thread::{current_in_any_mode, is_simulated};
+use super::simulation::if_simulated;
+use crate::imp::thread::current_in_any_mode;
 use std::time::Duration;
 
 /// Returns the calling thread's tag. It is 0 at first, and always outside a simulation.
@@ -24,10 +24,7 @@ pub fn set_thread_tag(tag: usize) {
 ///
 /// `is_selected` receives each such thread's tag, and how long it has been waiting.
 pub fn find_timed_waiters(is_selected: impl Fn(usize, Duration) -> bool) -> Vec<usize> {
-    if !is_simulated() {
-        return Vec::new();
-    }
-    with_simulation(|sim| {
+    if_simulated(|sim| {
         let mut ids = Vec::new();
         for entry in sim.threads.iter() {
             if let Some(waited) = entry.time_in_timed_wait(sim.clock.now())
@@ -43,21 +40,16 @@ pub fn find_timed_waiters(is_selected: impl Fn(usize, Duration) -> bool) -> Vec<
 /// Declares that the threads with this tag should exit. They keep running, but
 /// [`retired_threads`] and [`retired_step_count`] account for them. `tag` must be a small number.
 pub fn retire_tag(tag: usize) {
-    if is_simulated() {
-        with_simulation(|sim| {
-            let length = sim.retired_tags.len().max(tag + 1);
-            sim.retired_tags.resize(length, false);
-            sim.retired_tags[tag] = true;
-        });
-    }
+    if_simulated(|sim| {
+        let length = sim.retired_tags.len().max(tag + 1);
+        sim.retired_tags.resize(length, false);
+        sim.retired_tags[tag] = true;
+    });
 }
 
 /// Returns the IDs of the live threads with a retired tag, in ascending order.
 pub fn retired_threads() -> Vec<usize> {
-    if !is_simulated() {
-        return Vec::new();
-    }
-    with_simulation(|sim| {
+    if_simulated(|sim| {
         sim.live_program_threads()
             .filter(|entry| sim.is_retired(entry.thread))
             .map(|entry| entry.thread.id)
@@ -67,8 +59,5 @@ pub fn retired_threads() -> Vec<usize> {
 
 /// Returns how often a thread with a retired tag has been scheduled.
 pub fn retired_step_count() -> u64 {
-    if !is_simulated() {
-        return 0;
-    }
-    with_simulation(|sim| sim.retired_steps)
+    if_simulated(|sim| sim.retired_steps)
 }

@@ -1,17 +1,27 @@
-//! Gives the rest of the crate access to the simulation's trace.
+//! Lets the program write to the simulation's trace.
 
-use super::simulation::{Simulation, with_simulation};
-use crate::imp::thread::Thread;
+use super::simulation::{Simulation, if_simulated, with_simulation};
+use crate::imp::thread::current_if_intercepted;
 use std::fmt;
 
-pub(crate) fn write_line(me: &'static Thread, text: fmt::Arguments<'_>) {
-    with_simulation(|sim| sim.write_trace_line(me.id, text));
+/// Adds a line to the trace if the calling thread is simulated and tracing is on. This does not
+/// affect the run.
+pub fn trace(text: fmt::Arguments<'_>) {
+    if let Some(me) = current_if_intercepted() {
+        with_simulation(|sim| sim.write_trace_line(me.id, text));
+    }
 }
 
-pub(crate) fn flush() {
-    with_simulation(Simulation::flush_trace);
+/// Writes any buffered trace lines to the trace file. A simulated thread should call this before it
+/// exits the process.
+pub fn flush_trace() {
+    // In unsimulated mode, the calling thread may be inside the scheduler, writing the trace.
+    if current_if_intercepted().is_some() {
+        with_simulation(Simulation::flush_trace);
+    }
 }
 
-pub(crate) fn is_enabled() -> bool {
-    with_simulation(|sim| sim.trace.is_some())
+/// Returns whether the calling thread is simulated and tracing is on.
+pub fn is_tracing() -> bool {
+    if_simulated(|sim| sim.trace.is_some())
 }

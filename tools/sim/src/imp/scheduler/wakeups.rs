@@ -3,7 +3,7 @@
 
 use super::backtraces;
 use super::simulation::with_simulation;
-use crate::imp::thread::{Thread, unsimulated};
+use crate::imp::thread::{Thread, current_if_intercepted, unsimulated};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -12,19 +12,31 @@ static IS_COLLECTING_ENABLED: AtomicBool = AtomicBool::new(false);
 
 static WAKEUP_HOOK: OnceLock<fn(usize)> = OnceLock::new();
 
-pub(crate) fn set_hook(hook: fn(usize)) {
+/// Installs a function that a simulated thread calls just before it wakes another thread, with the
+/// ID of that thread. It runs inside [`unsimulated`](crate::unsimulated). Only the first call has
+/// an effect.
+pub fn set_wakeup_hook(hook: fn(usize)) {
     WAKEUP_HOOK.get_or_init(|| hook);
     IS_COLLECTING_ENABLED.store(true, Ordering::Relaxed);
 }
 
-/// Starts collecting the backtrace of each thread that wakes `me`, or that `me` wakes.
-pub(crate) fn start_collecting(me: &Thread) {
-    IS_COLLECTING_ENABLED.store(true, Ordering::Relaxed);
-    with_simulation(|sim| sim.threads.get_mut(me.id).wakeup_backtraces = Some(Vec::new()));
+/// Starts recording the backtrace of each thread that wakes the calling thread, or that the calling
+/// thread wakes. Outside a simulation, this does nothing.
+pub fn record_wakeup_backtraces() {
+    if let Some(me) = current_if_intercepted() {
+        IS_COLLECTING_ENABLED.store(true, Ordering::Relaxed);
+        with_simulation(|sim| sim.threads.get_mut(me.id).wakeup_backtraces = Some(Vec::new()));
+    }
 }
 
-/// Stops collecting backtraces for `me`, and returns them.
-pub(crate) fn take_collected(me: &Thread) -> Vec<Vec<usize>> {
+/// Stops the recording that [`record_wakeup_backtraces`] started, and returns the backtraces.
+///
+/// Pass a backtrace to [`symbolize`](crate::symbolize) to get its frames. Drop the backtraces
+/// inside [`unsimulated`](crate::unsimulated).
+pub fn take_wakeup_backtraces() -> Vec<Vec<usize>> {
+    let Some(me) = current_if_intercepted() else {
+        return Vec::new();
+    };
     with_simulation(|sim| sim.threads.get_mut(me.id).wakeup_backtraces.take()).unwrap_or_default()
 }
 
