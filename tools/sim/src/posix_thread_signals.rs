@@ -3,11 +3,12 @@
 //! POSIX cannot list a process's threads, so each thread has to register itself. The only system
 //! calls are `pthread_self` and `pthread_kill`.
 
+use crate::lock;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::ffi::{c_int, c_void};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicI32, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The ID of a thread that has not registered. No request for a backtrace has this ID.
 const UNREGISTERED: i32 = i32::MAX;
@@ -45,19 +46,15 @@ impl Registration {
                 .unwrap_or("unnamed thread")
                 .to_string(),
         };
-        lock_threads().insert(id, thread);
+        lock(&THREADS).insert(id, thread);
         Registration { id }
     }
 }
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        lock_threads().remove(&self.id);
+        lock(&THREADS).remove(&self.id);
     }
-}
-
-fn lock_threads() -> MutexGuard<'static, BTreeMap<i32, RegisteredThread>> {
-    THREADS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 pub fn register_thread() {
@@ -66,7 +63,7 @@ pub fn register_thread() {
 }
 
 pub fn registered_threads() -> Vec<(usize, String)> {
-    lock_threads()
+    lock(&THREADS)
         .iter()
         .map(|(id, thread)| (*id as usize, thread.name.clone()))
         .collect()
@@ -77,7 +74,7 @@ pub(super) fn own_thread_id() -> i32 {
 }
 
 pub(super) fn send_signal(id: i32, signal: c_int) -> bool {
-    let threads = lock_threads();
+    let threads = lock(&THREADS);
     let Some(thread) = threads.get(&id) else {
         return false;
     };

@@ -11,7 +11,7 @@
 //! too, or above 0x20_0000_0000 if the stack size is unlimited.
 
 use std::ffi::{c_int, c_void};
-use std::{fs, ops::Range, sync::LazyLock};
+use std::{fs, io, ops::Range, ptr::null_mut, sync::LazyLock};
 
 /// The addresses reserved for the stacks of simulated threads.
 pub(crate) const STACKS_RANGE: Range<usize> = if cfg!(target_arch = "aarch64") {
@@ -75,6 +75,17 @@ pub(crate) fn map_fixed(address: usize, size: usize) -> bool {
     // SAFETY: MAP_FIXED_NOREPLACE prevents the kernel from replacing an existing mapping.
     let mapped = unsafe { libc::mmap(address, size, protection, flags, -1, 0) };
     mapped == address
+}
+
+/// Maps readable and writable memory at an address that the kernel chooses. `flags` and `fd` are
+/// those of `mmap`.
+pub(crate) fn map_anywhere(size: usize, flags: c_int, fd: c_int) -> io::Result<*mut c_void> {
+    let protection = libc::PROT_READ | libc::PROT_WRITE;
+    // SAFETY: the kernel chooses an unused address.
+    match unsafe { libc::mmap(null_mut(), size, protection, flags, fd, 0) } {
+        libc::MAP_FAILED => Err(io::Error::last_os_error()),
+        address => Ok(address),
+    }
 }
 
 /// Like [`map_fixed`], but for a thread's stack. A thread touches only a few pages of its stack, so

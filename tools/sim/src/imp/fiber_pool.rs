@@ -9,15 +9,16 @@
 //! reset to its initial contents first.
 
 use super::context::{self, Context};
-use super::real_libc;
 use super::stacks::{Stack, StackAllocator};
 use super::tls::TlsSegment;
+use super::{real_libc, thread_signals};
+use crate::lock;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ffi::{c_int, c_void};
 use std::ptr::null;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicI32, AtomicU32, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 /// The thread pointer of each fiber, keyed by the address of its stack. Fibers outlive the
 /// simulation that created them.
@@ -37,9 +38,7 @@ pub(crate) unsafe fn prepare_fiber(
     entry: unsafe extern "C" fn(*mut c_void),
     argument: *mut c_void,
 ) -> Result<(), c_int> {
-    let mut fibers = FIBER_THREAD_POINTERS
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
+    let mut fibers = lock(&FIBER_THREAD_POINTERS);
     let thread_pointer = match fibers.get(&stack.address) {
         Some(&thread_pointer) => {
             // SAFETY: the thread that last used the fiber has exited.
@@ -61,9 +60,7 @@ pub(crate) unsafe fn prepare_fiber(
 /// Creates fibers with stacks of the default size until there are `count` of them. Errors are
 /// ignored, because a missing fiber is created on demand.
 pub(crate) fn preallocate_up_to(count: usize) {
-    let mut fibers = FIBER_THREAD_POINTERS
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
+    let mut fibers = lock(&FIBER_THREAD_POINTERS);
     let mut stacks = StackAllocator::default();
     for _ in 0..count {
         let Ok(stack) = stacks.allocate(0) else {
@@ -110,8 +107,8 @@ fn create_fiber(stack: Stack) -> Result<usize, c_int> {
     }
     // The thread counts toward the user's process limit until the kernel has reaped it.
     let kernel_id = donor.kernel_id.load(Ordering::Relaxed);
-    // SAFETY: with signal 0, the call sends nothing and only checks whether the thread exists.
-    while unsafe { real_libc::syscall()(libc::SYS_tgkill, libc::getpid(), kernel_id, 0) } == 0 {
+    // Signal 0 only checks whether the thread exists.
+    while thread_signals::send_signal(kernel_id, 0) {
         // SAFETY: the function takes no arguments.
         unsafe { real_libc::sched_yield()() };
     }

@@ -91,22 +91,6 @@ pub(super) unsafe fn discover_parking_lot_tls_offsets(
     waiter: &Thread,
     futex: usize,
 ) {
-    // SAFETY: the caller guarantees that both threads are live.
-    let layout = unsafe { search_for_parking_lot_tls_offsets(holder, locks, waiter, futex) };
-    if let Some(layout) = layout {
-        // An error only means that the layout is already known.
-        let _ = PARKING_LOT_TLS_OFFSETS.set(layout);
-    }
-}
-
-/// # Safety
-/// Both threads must be live.
-unsafe fn search_for_parking_lot_tls_offsets(
-    holder: &Thread,
-    locks: [usize; PROBE_LOCK_COUNT],
-    waiter: &Thread,
-    futex: usize,
-) -> Option<ParkingLotTlsOffsets> {
     let points_to_lock_list = |address: usize| {
         if !ARENA_RANGE.contains(&address) || !address.is_multiple_of(WORD_BYTES) {
             return false;
@@ -117,7 +101,10 @@ unsafe fn search_for_parking_lot_tls_offsets(
         unsafe { list.read_volatile() == locks }
     };
     // SAFETY: the caller guarantees that the holder is live.
-    let held_locks_pointer = unsafe { find_unique_tls_word(holder, &points_to_lock_list) }?;
+    let Some(held_locks_pointer) = (unsafe { find_unique_tls_word(holder, &points_to_lock_list) })
+    else {
+        return;
+    };
 
     // The length and the capacity are on either side of the data pointer, in an unspecified order.
     let before = held_locks_pointer - WORD_BYTES as isize;
@@ -127,19 +114,21 @@ unsafe fn search_for_parking_lot_tls_offsets(
     let held_locks_len = match neighbors {
         [PROBE_LOCK_COUNT, PROBE_VEC_CAPACITY] => before,
         [PROBE_VEC_CAPACITY, PROBE_LOCK_COUNT] => after,
-        _ => return None,
+        _ => return,
     };
 
     // SAFETY: the caller guarantees that the waiter is live.
-    let awaited_lock = unsafe { find_unique_tls_word(waiter, &|word| word == locks[0]) }?;
+    let awaited_lock = unsafe { find_unique_tls_word(waiter, &|word| word == locks[0]) };
     let futex = futex.wrapping_sub(waiter.context.thread_pointer()) as isize;
     let is_futex_in_tls = TlsSegment::for_executable().offset_range().contains(&futex);
-    is_futex_in_tls.then_some(ParkingLotTlsOffsets {
-        futex,
-        awaited_lock,
-        held_locks_pointer,
-        held_locks_len,
-    })
+    if is_futex_in_tls && let Some(awaited_lock) = awaited_lock {
+        PARKING_LOT_TLS_OFFSETS.get_or_init(|| ParkingLotTlsOffsets {
+            futex,
+            awaited_lock,
+            held_locks_pointer,
+            held_locks_len,
+        });
+    }
 }
 
 /// Given a thread that is blocked on `futex`, returns the address of the lock that it is waiting

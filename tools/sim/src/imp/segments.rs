@@ -7,10 +7,11 @@ use super::executable::Executable;
 use super::line_traps::LineTraps;
 use super::symbolize::symbolize;
 use super::thread::{current_in_any_mode, unsimulated};
+use crate::lock;
 use crate::options::{Frame, Segment, TracedLine};
 use std::path::Path;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
 
@@ -119,7 +120,7 @@ pub(super) fn with_recorder<T>(f: impl FnOnce(&mut Recorder) -> T) -> Option<T> 
     #[cold]
     #[inline(never)]
     fn call<T>(f: impl FnOnce(&mut Recorder) -> T) -> T {
-        unsimulated(|| f(&mut RECORDER.lock().unwrap_or_else(PoisonError::into_inner)))
+        unsimulated(|| f(&mut lock(&RECORDER)))
     }
     IS_ENABLED.load(Ordering::Relaxed).then(|| call(f))
 }

@@ -4,10 +4,11 @@
 
 use super::symbolize::{SymbolCache, symbolize};
 use super::thread_signals;
+use crate::lock;
 use crate::options::Frame;
 use std::ffi::{c_int, c_void};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How long to wait for a thread to handle the signal.
@@ -109,9 +110,7 @@ extern "C" fn handle_backtrace_signal(
 /// thread does not respond. The handler runs on the alternate signal stack, because the thread's
 /// own stack may be full.
 pub(crate) fn hung_thread_backtrace(kernel_id: libc::pid_t) -> Vec<Frame> {
-    let _guard = BACKTRACE_REQUEST_LOCK
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
+    let _guard = lock(&BACKTRACE_REQUEST_LOCK);
     let addresses = request_backtrace(kernel_id, libc::SA_ONSTACK).unwrap_or_default();
     symbolize(addresses.into_iter())
 }
@@ -121,9 +120,7 @@ pub(crate) fn hung_thread_backtrace(kernel_id: libc::pid_t) -> Vec<Frame> {
 /// The backtrace of a thread that has exited is empty. If a thread does not respond, its backtrace
 /// and all later ones are empty.
 pub(crate) fn kernel_thread_backtraces(kernel_ids: &[usize]) -> Vec<Vec<Frame>> {
-    let _guard = BACKTRACE_REQUEST_LOCK
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
+    let _guard = lock(&BACKTRACE_REQUEST_LOCK);
     let mut backtraces = Vec::new();
     let mut cache = SymbolCache::default();
     for id in kernel_ids {

@@ -5,6 +5,7 @@
 //! stack that std allocates is too small for taking a backtrace, so each thread installs a larger
 //! one first, which std then leaves in place.
 
+use super::address_space::map_anywhere;
 use super::signal_backtraces::AddressBuffer;
 use crate::options::Frame;
 use std::ffi::{c_int, c_void};
@@ -74,22 +75,8 @@ impl SignalStack {
     /// Installs an alternate signal stack for the calling thread. Returns `None` if there is no
     /// memory for it.
     pub(crate) fn install() -> Option<SignalStack> {
-        let protection = libc::PROT_READ | libc::PROT_WRITE;
         let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
-        // SAFETY: the kernel chooses an unused address.
-        let address = unsafe {
-            libc::mmap(
-                std::ptr::null_mut(),
-                SIGNAL_STACK_BYTES,
-                protection,
-                flags,
-                -1,
-                0,
-            )
-        };
-        if address == libc::MAP_FAILED {
-            return None;
-        }
+        let address = map_anywhere(SIGNAL_STACK_BYTES, flags, -1).ok()?;
         set_signal_stack(address, 0);
         Some(SignalStack(address))
     }

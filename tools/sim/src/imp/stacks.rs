@@ -3,10 +3,11 @@
 use super::address_space::{IS_ADDRESS_SPACE_LIMITED, MAX_PAGE_BYTES, STACKS_RANGE, map_stack};
 use super::real_libc::{self, StartRoutine};
 use super::tls::TlsSegment;
+use crate::lock;
 use std::collections::BTreeSet;
 use std::ffi::{c_int, c_void};
 use std::ops::Range;
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::{LazyLock, Mutex};
 
 /// The default stack size. Messages take virtual time, so a thread that retries by recursion goes
 /// less deep than in real time. If address space is scarce, the size is std's.
@@ -148,7 +149,7 @@ impl StackAllocator {
         }
         let range = size_class_range(size_class);
         let address = range.start + pool.created_count * stride;
-        let mut mapped = MAPPED_STACKS.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut mapped = lock(&MAPPED_STACKS);
         if !mapped.contains(&address) {
             if address + stride > range.end || mapped.len() >= MAX_MAPPED_STACKS {
                 return Err(match size_class {

@@ -15,14 +15,15 @@ pub use pipes::{
 pub use std::process::exit as exit_at_once;
 
 use super::types::TerminalSize;
+use crate::lock;
 use status::check_status;
 use std::collections::BTreeMap;
 use std::io::{ErrorKind, Result};
 use std::os::windows::io::AsRawHandle;
 use std::panic::Location;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use windows_sys::Win32::Foundation::{FILETIME, TRUE};
 use windows_sys::Win32::Media::timeBeginPeriod;
@@ -43,9 +44,7 @@ pub fn with_forward_slashes(path: &Path) -> PathBuf {
 /// Returns the file of `location`, with `/` as its separator.
 pub fn source_file<'a>(location: &'a Location<'_>) -> &'a str {
     static CONVERTED_FILES: Mutex<BTreeMap<String, &str>> = Mutex::new(BTreeMap::new());
-    let mut files = CONVERTED_FILES
-        .lock()
-        .unwrap_or_else(PoisonError::into_inner);
+    let mut files = lock(&CONVERTED_FILES);
     let entry = files.entry(location.file().to_string());
     entry.or_insert_with_key(|file| file.replace('\\', "/").leak())
 }
