@@ -11,7 +11,6 @@ mod slow_places;
 mod uniform;
 
 use policy::SchedulingPolicy;
-use std::fmt;
 use std::str::FromStr;
 
 /// A scheduling strategy, which decides which thread runs next and which threads are paused.
@@ -52,37 +51,15 @@ impl Strategy {
 }
 
 impl FromStr for Strategy {
-    type Err = UnknownStrategy;
+    type Err = ();
 
-    fn from_str(name: &str) -> Result<Strategy, UnknownStrategy> {
+    fn from_str(name: &str) -> Result<Strategy, ()> {
         match Strategy::ALL.iter().find(|(known, _)| *known == name) {
             Some((_, strategy)) => Ok(*strategy),
-            None => Err(UnknownStrategy {
-                name: name.to_string(),
-            }),
+            None => Err(()),
         }
     }
 }
-
-/// The error for a name that is not a [`Strategy`]. Its message lists the valid names.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UnknownStrategy {
-    /// The name that failed to parse.
-    pub name: String,
-}
-
-impl fmt::Display for UnknownStrategy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names = Strategy::ALL.map(|(name, _)| name).join(", ");
-        write!(
-            f,
-            "unknown strategy {:?}; expected one of {names}",
-            self.name
-        )
-    }
-}
-
-impl std::error::Error for UnknownStrategy {}
 
 #[cfg(test)]
 mod tests {
@@ -122,16 +99,12 @@ mod tests {
     }
 
     #[test]
-    fn valid_names_parse_and_the_error_lists_them() {
+    fn only_valid_names_parse() {
         for (name, strategy) in Strategy::ALL {
             assert_eq!(name.parse(), Ok(strategy));
         }
         assert_eq!(Strategy::default(), Strategy::Uniform);
-        let error = "luck".parse::<Strategy>().unwrap_err();
-        assert_eq!(
-            error.to_string(),
-            "unknown strategy \"luck\"; expected one of uniform, priorities, pauses, slow-places"
-        );
+        assert!("luck".parse::<Strategy>().is_err());
     }
 
     #[test]
