@@ -482,7 +482,7 @@ impl Cluster {
         for (from, slot) in self.slots.iter_mut().enumerate() {
             let links = self.network.links_from(from);
             for (to, link) in links.iter().enumerate() {
-                record::link_changed(from, to, *link != LinkState::Down);
+                record::link_changed(from, to, !link.is_cut);
             }
             if let ProcessSlot::Up(process) = slot
                 && process.links != links

@@ -46,15 +46,19 @@ pub enum Control {
 }
 
 /// The state of the link from one server to another.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub enum LinkState {
-    /// Messages are delivered.
-    Up {
-        /// Each message is delayed by a random time up to this.
-        max_delay: Duration,
-    },
-    /// Messages are dropped.
-    Down,
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct LinkState {
+    /// Whether messages are dropped.
+    pub is_cut: bool,
+    /// Each message that is delivered is delayed by a random time up to this.
+    pub max_delay: Duration,
+}
+
+impl LinkState {
+    /// Whether messages are dropped or delayed.
+    pub fn is_faulty(self) -> bool {
+        self != LinkState::default()
+    }
 }
 
 /// A report from a server.

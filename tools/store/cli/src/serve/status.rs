@@ -75,12 +75,13 @@ fn format_row(server: usize, address: &str, view: &ServerView) -> [String; 7] {
 fn format_links(server: usize, links: &[LinkState]) -> String {
     let mut targets = Vec::new();
     for (target, link) in links.iter().enumerate() {
-        match link {
-            LinkState::Up { max_delay } if target != server => {
-                let note = if max_delay.is_zero() { "" } else { " (slow)" };
-                targets.push(format!("{target}{note}"));
-            }
-            _ => {}
+        if target != server && !link.is_cut {
+            let note = if link.max_delay.is_zero() {
+                ""
+            } else {
+                " (slow)"
+            };
+            targets.push(format!("{target}{note}"));
         }
     }
     if targets.is_empty() {
@@ -105,8 +106,7 @@ pub fn explain_no_answer(supervisor: &Supervisor) -> String {
     let count = |state| views.iter().filter(|view| view.state == state).count();
     let running = count(ProcessState::Running);
     let mut links = views.iter().flat_map(|view| &view.links);
-    let has_faulty_link =
-        links.any(|link| !matches!(link, LinkState::Up { max_delay } if max_delay.is_zero()));
+    let has_faulty_link = links.any(|link| link.is_faulty());
     let mut statuses = views.iter().filter_map(|view| view.status);
     let advice = "Check your code with make lab3a. RUST_LOG=debug make serve shows its log.";
     let has_remote_servers = count(ProcessState::Remote) > 0;
