@@ -3,7 +3,7 @@
 use crate::supervisor::ClusterConfig;
 use anyhow::{Result, ensure};
 use std::path::Path;
-use store_server::backup::{self, Backup};
+use store_server::backup;
 use store_server::data_dir;
 use store_server::peers::Peers;
 
@@ -31,15 +31,15 @@ pub fn take(config: &ClusterConfig, file: &Path) -> Result<()> {
 
 /// Creates the data of this machine's servers from a backup.
 pub fn restore(config: &ClusterConfig, file: &Path) -> Result<()> {
-    let backup = Backup::read(file, config.addresses.len())?;
+    let backup = backup::read(file, config.addresses.len())?;
     let _lock = data_dir::lock(&config.folder)?;
-    backup.restore(&config.folder, config.local_servers.clone())?;
+    data_dir::restore(&config.folder, config.local_servers.clone(), &backup)?;
     let name = file.display();
     println!(
         "Restored {name} to {} as a new cluster.",
         config.folder.display()
     );
-    if backup.is_server_file() {
+    if !backup.is_backup {
         println!("Warning: {name} is one server's file, so acknowledged writes may be missing.");
     }
     if config.local_servers.len() < config.addresses.len() {

@@ -7,13 +7,12 @@
 use crate::fingerprint::Fingerprint;
 use crate::peers::Peers;
 use crate::wal::{self, Contents};
-use crate::{data_dir, durable_file, link};
+use crate::{durable_file, link};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use labgob::Bytes;
 use labrpc::{ClientEnd, Service};
 use raft::{Persister, Raft};
 use std::io::{self, ErrorKind};
-use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::thread::sleep;
@@ -146,38 +145,21 @@ fn request_backup(peers: &Peers, server: usize) -> io::Result<TakeReply> {
     }
 }
 
-/// A file from which a store can be restored.
-pub struct Backup {
-    contents: Contents,
-}
-
-impl Backup {
-    /// Reads a file that [`take`] wrote, or the write-ahead log of a server, for a cluster with
-    /// this many servers.
-    pub fn read(file: &Path, server_count: usize) -> Result<Backup> {
-        let name = file.display();
-        ensure!(
-            !file.is_dir(),
-            "{name} is a folder.\nSet BACKUP to a file that make backup wrote."
-        );
-        let contents = wal::read(file).with_context(|| format!("cannot restore {name}"))?;
-        let stored_count = contents.server_count;
-        ensure!(
-            stored_count == server_count,
-            "{name} comes from {stored_count} servers, but this cluster has {server_count}.\n\
-             A cluster cannot change its size. Set SERVERS={stored_count}, or give PEERS \
-             {stored_count} addresses."
-        );
-        Ok(Backup { contents })
-    }
-
-    /// Whether the file is a server's own log, which may lack acknowledged writes.
-    pub fn is_server_file(&self) -> bool {
-        !self.contents.is_backup
-    }
-
-    /// Creates the data of the `local_servers` in a folder that the caller has locked.
-    pub fn restore(&self, folder: &Path, local_servers: Range<usize>) -> Result<()> {
-        data_dir::restore(folder, local_servers, &self.contents)
-    }
+/// Reads a file that [`take`] wrote, or the write-ahead log of a server, for a cluster with this
+/// many servers.
+pub fn read(file: &Path, server_count: usize) -> Result<Contents> {
+    let name = file.display();
+    ensure!(
+        !file.is_dir(),
+        "{name} is a folder.\nSet BACKUP to a file that make backup wrote."
+    );
+    let contents = wal::read(file).with_context(|| format!("cannot restore {name}"))?;
+    let stored_count = contents.server_count;
+    ensure!(
+        stored_count == server_count,
+        "{name} comes from {stored_count} servers, but this cluster has {server_count}.\n\
+         A cluster cannot change its size. Set SERVERS={stored_count}, or give PEERS \
+         {stored_count} addresses."
+    );
+    Ok(contents)
 }

@@ -15,7 +15,7 @@ use crate::durable_file::{self, FolderEntry};
 use crate::fingerprint::Fingerprint;
 use crate::membership::Members;
 use crate::pinned::PinnedPath;
-use crate::wal::{self, Contents, LOST_DATA_ADVICE, Wal};
+use crate::wal::{self, Contents, LOST_DATA_ADVICE, TitleLine, Wal};
 use anyhow::{Context, Result, bail, ensure};
 use raft::Persister;
 use rustix::fs::{FlockOperation, flock};
@@ -34,8 +34,8 @@ pub fn wal_path(folder: &Path, server: usize) -> PathBuf {
 
 /// Returns the path of a server's marker file, which records how much of its write-ahead log was
 /// synced. The file's existence also shows that the server has run in this folder.
-pub fn marker_path(folder: &Path, server: usize) -> PathBuf {
-    wal::marker_path(&wal_path(folder, server))
+pub(crate) fn marker_path(folder: &Path, server: usize) -> PathBuf {
+    wal_path(folder, server).with_extension(wal::MARKER_EXTENSION)
 }
 
 /// Returns the path of the file in which a server stores the IDs of its cluster's members (see
@@ -111,7 +111,7 @@ pub fn mark_as_user_data(folder: &Path) -> Result<()> {
 /// Returns the fingerprint of the code that wrote a server's data. Returns `None` if the server has
 /// no data yet, or if the first line of its log is missing or invalid.
 pub fn read_fingerprint(folder: &Path, server: usize) -> Option<Fingerprint> {
-    let fingerprint = wal::read_fingerprint(&wal_path(folder, server))?;
+    let fingerprint = wal::read_title(&wal_path(folder, server))?.fingerprint;
     (read_stage(folder, server) != Stage::Empty).then_some(fingerprint)
 }
 
@@ -235,18 +235,18 @@ pub fn prepare(folder: &Path, local_servers: Range<usize>, server_count: usize) 
     for server in local_servers {
         // An existing log keeps its ID, which a cluster on other machines may already have listed.
         let path = wal_path(folder, server);
-        if wal::read_cluster_size(&path) != Some(server_count) {
+        if wal::read_title(&path).and_then(|title| title.server_count()) != Some(server_count) {
             let owner = wal::owner_name(server, server_count);
-            let code = Fingerprint::current();
-            wal::create(&path, &owner, rand::random(), code, &Persister::new())?;
+            let title = TitleLine::new(&owner, Fingerprint::current());
+            wal::create(&path, &title, &Persister::new())?;
         }
     }
     Ok(())
 }
 
-/// Creates the `local_servers` of a new cluster, each with the contents of a backup. Fails if the
-/// folder holds a member's data.
-pub(crate) fn restore(folder: &Path, local_servers: Range<usize>, backup: &Contents) -> Result<()> {
+/// Creates the `local_servers` of a new cluster, each with the contents of a backup. The caller
+/// must have locked the folder. Fails if it holds a member's data.
+pub fn restore(folder: &Path, local_servers: Range<usize>, backup: &Contents) -> Result<()> {
     let stages = read_stages(folder);
     ensure!(
         stages.values().all(|stage| *stage != Stage::Member),
@@ -259,21 +259,17 @@ pub(crate) fn restore(folder: &Path, local_servers: Range<usize>, backup: &Conte
     }
     mark_as_user_data(folder)?;
     let server_count = backup.server_count;
-    let data_ids: Vec<u64> = local_servers.clone().map(|_| rand::random()).collect();
+    let mut logs = Vec::new();
     // The lists come first. They mark the folder as an incomplete restore until all logs exist.
-    for (server, data_id) in local_servers.clone().zip(&data_ids) {
-        Members::new(server, server_count, *data_id, Some(backup.checksum()))
-            .write(&members_path(folder, server))?;
-    }
-    for (server, data_id) in local_servers.zip(data_ids) {
+    for server in local_servers {
         let owner = wal::owner_name(server, server_count);
-        wal::create(
-            &wal_path(folder, server),
-            &owner,
-            data_id,
-            backup.fingerprint.clone(),
-            &backup.persister,
-        )?;
+        let title = TitleLine::new(&owner, backup.fingerprint.clone());
+        Members::new(server, server_count, title.data_id, Some(backup.checksum()))
+            .write(&members_path(folder, server))?;
+        logs.push((wal_path(folder, server), title));
+    }
+    for (path, title) in logs {
+        wal::create(&path, &title, &backup.persister)?;
     }
     Ok(())
 }
@@ -294,7 +290,7 @@ fn has_files(folder: &Path, server: usize) -> bool {
 pub fn check_cluster_size(folder: &Path, server_count: usize) -> Result<()> {
     let stored_counts: Vec<usize> = stored_servers(folder)
         .into_iter()
-        .filter_map(|server| wal::read_cluster_size(&wal_path(folder, server)))
+        .filter_map(|server| wal::read_title(&wal_path(folder, server))?.server_count())
         .collect();
     // If only some files disagree, they are damaged or misplaced, and their servers report that.
     if let Some(stored_count) = stored_counts.first()
@@ -355,32 +351,19 @@ pub fn check_wal_exists(folder: &Path, server: usize) -> Result<()> {
     Ok(())
 }
 
-/// Fails if a server has run before but its write-ahead log is gone.
-pub fn check_not_wiped(folder: &Path, server: usize) -> Result<()> {
-    if has_files(folder, server) {
-        check_wal_exists(folder, server)?;
-    }
-    Ok(())
-}
-
 /// Opens a server's write-ahead log, and returns it with a persister that holds its contents.
-pub fn open_wal(folder: &Path, server: usize, server_count: usize) -> Result<(Persister, Wal)> {
-    let name = folder.display();
-    let folder = PinnedPath::open(folder).with_context(|| format!("cannot open {name}"))?;
-    open_wal_in(folder, server, server_count)
-}
-
-/// Like [`open_wal`], but in a folder that is already open.
-pub fn open_wal_in(
+pub fn open_wal(
     folder: PinnedPath,
     server: usize,
     server_count: usize,
 ) -> Result<(Persister, Wal)> {
-    check_not_wiped(folder.path(), server)?;
+    if has_files(folder.path(), server) {
+        check_wal_exists(folder.path(), server)?;
+    }
     check_log_is_listed(folder.path(), server)?;
     let path = wal_path(folder.path(), server);
     let owner = wal::owner_name(server, server_count);
-    wal::open_entry(&FolderEntry::new(folder, path), &owner)
+    wal::open(&FolderEntry::new(folder, path), &owner)
 }
 
 /// Fails if a server's write-ahead log is not the one that its list of members names.
@@ -388,9 +371,9 @@ fn check_log_is_listed(folder: &Path, server: usize) -> Result<()> {
     let log_path = wal_path(folder, server);
     let list_path = members_path(folder, server);
     let listed_id = Members::read(&list_path)?.and_then(|members| members.data_id(server));
-    if let (Some(listed_id), Some(data_id)) = (listed_id, wal::read_data_id(&log_path)) {
+    if let (Some(listed_id), Some(title)) = (listed_id, wal::read_title(&log_path)) {
         ensure!(
-            listed_id == data_id,
+            listed_id == title.data_id,
             "{} is not the file that {} lists for it.\n\
              One of them comes from another server or another cluster. Move the right file back.\n\
              {LOST_DATA_ADVICE}",
@@ -402,10 +385,14 @@ fn check_log_is_listed(folder: &Path, server: usize) -> Result<()> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::wal::RecordKind;
     use tempfile::TempDir;
+
+    pub(crate) fn open_wal(folder: &Path, server: usize, count: usize) -> Result<(Persister, Wal)> {
+        super::open_wal(PinnedPath::open(folder)?, server, count)
+    }
 
     /// Returns a folder in which these servers of a cluster of three have persisted something.
     fn used_folder(servers: Range<usize>) -> TempDir {

@@ -38,14 +38,6 @@ impl FolderEntry {
         Ok(FolderEntry::new(folder, path.to_path_buf()))
     }
 
-    /// Like [`FolderEntry::from_path`], but reuses this entry's folder if `path` is in it.
-    pub(crate) fn with_path(&self, path: &Path) -> io::Result<FolderEntry> {
-        if parent(path) != self.folder.path() {
-            return FolderEntry::from_path(path);
-        }
-        Ok(self.sibling(path.to_path_buf()))
-    }
-
     pub(crate) fn with_extension(&self, extension: &str) -> FolderEntry {
         self.sibling(self.path.with_extension(extension))
     }

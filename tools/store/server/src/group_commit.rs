@@ -260,7 +260,7 @@ pub(crate) mod tests {
     impl TestDisk {
         pub(crate) fn new() -> TestDisk {
             let folder = tempfile::tempdir().unwrap();
-            let (persister, wal) = wal::open(&folder.path().join("wal"), "a test").unwrap();
+            let (persister, wal) = wal::tests::open(&folder.path().join("wal")).unwrap();
             let saves = Arc::new(GroupCommit::new(wal));
             let persister = persister.on_disk({
                 let saves = saves.clone();
@@ -277,7 +277,7 @@ pub(crate) mod tests {
         pub(crate) fn recover(&self) -> Persister {
             let copy = tempfile::NamedTempFile::new_in(&self.folder).unwrap();
             fs::copy(self.folder.path().join("wal"), &copy).unwrap();
-            wal::open(copy.path(), "a test").unwrap().0
+            wal::tests::open(copy.path()).unwrap().0
         }
 
         fn is_up_to_date(&self) -> bool {

@@ -30,7 +30,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 const OTHER_CLUSTER_ADVICE: &str = "\
@@ -180,19 +180,17 @@ struct State {
 }
 
 impl Membership {
-    /// Loads the server's list of cluster members from `path`. If that file is missing, or was
-    /// written for other data than that in `wal`, the server starts with a list that has only
-    /// itself.
+    /// Loads the server's list of cluster members from the file beside `wal`. If that file is
+    /// missing, or was written for other data, the server starts with a list that has only itself.
     ///
     /// Fails if the server was told earlier that its data has gone back in time.
-    pub fn load(path: PathBuf, wal: &Wal, server: usize, server_count: usize) -> Result<Self> {
-        let alone = Members::new(server, server_count, wal.data_id(), None);
-        let entry = wal.entry().with_path(&path);
-        let entry = entry.with_context(|| format!("cannot read {}", path.display()))?;
-        let members = Members::decode(&path, entry.read())?
+    pub fn load(wal: &Wal, server: usize, server_count: usize) -> Result<Self> {
+        let history = wal.history();
+        let alone = Members::new(server, server_count, history.data_id, None);
+        let entry = wal.entry().with_extension("members");
+        let members = Members::decode(entry.path(), entry.read())?
             .filter(|stored| stored.server == server && stored.includes(&alone))
             .unwrap_or(alone);
-        let history = wal.history();
         let witness = Witness::open(entry.with_extension("seen"), server_count)?;
         if witness.seen()[server].is_some_and(|reported| history.has_lost(reported)) {
             return Err(gone_back_error(server, "Another server"));
@@ -396,14 +394,13 @@ impl State {
 mod tests {
     use super::MembershipCheck::{ExitThisServer, RefusePeer, SameCluster};
     use super::*;
-    use crate::data_dir;
+    use crate::data_dir::{self, tests::open_wal};
     use crate::wal::RecordKind;
     use tempfile::TempDir;
 
     fn try_start(folder: &TempDir, server: usize) -> Result<Membership> {
-        let (_, wal) = data_dir::open_wal(folder.path(), server, 3)?;
-        let path = data_dir::members_path(folder.path(), server);
-        Membership::load(path, &wal, server, 3)
+        let (_, wal) = open_wal(folder.path(), server, 3)?;
+        Membership::load(&wal, server, 3)
     }
 
     fn start(folder: &TempDir, server: usize) -> Membership {
@@ -413,7 +410,7 @@ mod tests {
     /// Starts a server that has persisted something. If it has no list, it is like a member from an
     /// earlier release.
     fn start_with_data(folder: &TempDir, server: usize) -> Membership {
-        let (_, mut wal) = data_dir::open_wal(folder.path(), server, 3).unwrap();
+        let (_, mut wal) = open_wal(folder.path(), server, 3).unwrap();
         wal.append(RecordKind::State, b"vote", b"").unwrap();
         start(folder, server)
     }
@@ -460,13 +457,12 @@ mod tests {
     #[test]
     fn a_server_writes_nothing_to_a_folder_that_took_the_place_of_its_own() {
         let folder = tempfile::tempdir().unwrap();
-        let (_, mut wal) = data_dir::open_wal(folder.path(), 0, 1).unwrap();
+        let (_, mut wal) = open_wal(folder.path(), 0, 1).unwrap();
         let moved = tempfile::tempdir().unwrap();
         fs::rename(&folder, &moved).unwrap();
         fs::create_dir(&folder).unwrap();
 
-        let path = data_dir::members_path(folder.path(), 0);
-        let membership = Membership::load(path, &wal, 0, 2).unwrap();
+        let membership = Membership::load(&wal, 0, 2).unwrap();
         let add = membership.add_members(&mut membership.state.lock(), |_| Some(7));
         add.unwrap();
         let mut witness = membership.witness.lock();

@@ -17,21 +17,21 @@ use crate::control;
 use crate::durable_file::FolderEntry;
 use crate::fingerprint::Fingerprint;
 use crate::rate_limit::RateLimit;
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 pub(crate) use history::{History, Progress};
 use history::{Incarnation, Position};
 use location::LogLocation;
-pub(crate) use marker::marker_path;
-use marker::{MARKER_EXTENSION, SyncMarker};
+pub(crate) use marker::MARKER_EXTENSION;
+use parking_lot::Mutex;
 use raft::{Change, Persister};
 pub(crate) use record::RecordKind;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread;
-use title::TitleLine;
+pub(crate) use title::TitleLine;
 
 /// How many zero bytes are appended whenever the file has to grow. Later records overwrite them,
 /// which is faster than extending the file, because the file system need not sync a new length.
@@ -54,25 +54,8 @@ pub(crate) fn owner_name(server: usize, server_count: usize) -> String {
     format!("server {server} of {server_count}")
 }
 
-/// Returns the number of servers in the cluster, as stated in the first line of the write-ahead log
-/// at `path`. Returns `None` if that line is missing or invalid.
-pub(crate) fn read_cluster_size(path: &Path) -> Option<usize> {
-    read_title(path)?.server_count()
-}
-
-/// Returns the data ID of the write-ahead log at `path`, unless its first line is missing or
-/// invalid.
-pub(crate) fn read_data_id(path: &Path) -> Option<u64> {
-    Some(read_title(path)?.data_id)
-}
-
-/// Returns the fingerprint of the code that wrote the write-ahead log at `path`, unless its first
-/// line is missing or invalid.
-pub(crate) fn read_fingerprint(path: &Path) -> Option<Fingerprint> {
-    Some(read_title(path)?.fingerprint)
-}
-
-fn read_title(path: &Path) -> Option<TitleLine> {
+/// Returns the first line of the write-ahead log at `path`, unless it is missing or invalid.
+pub(crate) fn read_title(path: &Path) -> Option<TitleLine> {
     let mut line = Vec::new();
     let mut file = BufReader::new(File::open(path).ok()?);
     file.read_until(b'\n', &mut line).ok()?;
@@ -80,11 +63,12 @@ fn read_title(path: &Path) -> Option<TitleLine> {
 }
 
 /// What a write-ahead log or a backup holds.
-pub(crate) struct Contents {
+pub struct Contents {
     pub(crate) persister: Persister,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) server_count: usize,
-    pub(crate) is_backup: bool,
+    /// False for a server's own log, which may lack acknowledged writes.
+    pub is_backup: bool,
 }
 
 impl Contents {
@@ -125,11 +109,8 @@ pub(crate) fn encode_backup(
     state: &[u8],
     snapshot: &[u8],
 ) -> Vec<u8> {
-    let title = TitleLine {
-        fingerprint,
-        ..TitleLine::new(&format!("{BACKUP_OWNER_PREFIX}{server_count}"))
-    };
-    let mut file = title.encode();
+    let owner = format!("{BACKUP_OWNER_PREFIX}{server_count}");
+    let mut file = TitleLine::new(&owner, fingerprint).encode();
     file.extend(record::encode(
         RecordKind::StateAndSnapshot,
         state,
@@ -140,41 +121,25 @@ pub(crate) fn encode_backup(
 }
 
 /// Atomically creates a write-ahead log with the contents of `persister`.
-pub(crate) fn create(
-    path: &Path,
-    owner: &str,
-    data_id: u64,
-    fingerprint: Fingerprint,
-    persister: &Persister,
-) -> Result<()> {
-    let title = TitleLine {
-        data_id,
-        fingerprint,
-        ..TitleLine::new(owner)
-    };
+pub(crate) fn create(path: &Path, title: &TitleLine, persister: &Persister) -> Result<()> {
     let describe_error = || format!("cannot write {}", path.display());
     let entry = FolderEntry::from_path(path).with_context(describe_error)?;
-    LogFile::from_persister(&entry, &title, persister).with_context(describe_error)?;
+    LogFile::from_persister(&entry, title, persister).with_context(describe_error)?;
     Ok(())
 }
 
-/// Opens or creates the write-ahead log at `path` for the server `owner`, such as "server 1 of 3".
+/// Opens or creates the write-ahead log `entry` for the server `owner`, such as "server 1 of 3".
 /// Returns a persister with the recovered state and snapshot, and the open log.
 ///
 /// Fails without changing the file if it is damaged. Otherwise the log gets the fingerprint of this
 /// process, so the caller must have checked the old one.
-pub fn open(path: &Path, owner: &str) -> Result<(Persister, Wal)> {
-    let entry = FolderEntry::from_path(path).with_context(|| describe_save_error(path))?;
-    open_entry(&entry, owner)
-}
-
-/// Like [`open`], but in a folder that is already open.
-pub(crate) fn open_entry(entry: &FolderEntry, owner: &str) -> Result<(Persister, Wal)> {
+pub(crate) fn open(entry: &FolderEntry, owner: &str) -> Result<(Persister, Wal)> {
     let path = entry.path();
     let (mut title, persister, bytes) = match entry.read() {
         Ok(bytes) => recover(entry, owner, &bytes)?,
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            (TitleLine::new(owner), Persister::new(), 0)
+            let title = TitleLine::new(owner, Fingerprint::current());
+            (title, Persister::new(), 0)
         }
         Err(error) => return Err(error).context(format!("cannot read {}", path.display())),
     };
@@ -189,7 +154,7 @@ pub(crate) fn open_entry(entry: &FolderEntry, owner: &str) -> Result<(Persister,
     let location =
         LogLocation::new(owner, entry.clone(), &log.file).with_context(describe_error)?;
     let marker = entry.with_extension(MARKER_EXTENSION);
-    let marker_file = marker.write(&log.marker().encode())?;
+    let marker_file = marker.write(&marker::encode(title.data_id, log.position()))?;
     let wal = Wal {
         location: Arc::new(location),
         history: Arc::new(History {
@@ -222,7 +187,7 @@ fn recover(entry: &FolderEntry, owner: &str, bytes: &[u8]) -> Result<(TitleLine,
         title.owner.escape_debug()
     );
     let (persister, intact_bytes) = replay(bytes, first_record).map_err(damaged)?;
-    check_marker(entry, &title, intact_bytes as u64).map_err(damaged)?;
+    marker::check(entry, &title, intact_bytes as u64).map_err(damaged)?;
     if bytes[intact_bytes..].iter().any(|byte| *byte != 0) {
         let copy = entry.with_extension(&format!("torn-{}", title.generation));
         copy.write(bytes)?;
@@ -282,29 +247,6 @@ fn replay(file: &[u8], first_record: usize) -> Result<(Persister, usize)> {
     Ok((persister, end))
 }
 
-/// Checks the log against its marker file, which records how much of the log was synced. Fails if
-/// synced data is missing, either because only `intact_bytes` are valid or because the log was
-/// replaced by an older copy.
-fn check_marker(entry: &FolderEntry, title: &TitleLine, intact_bytes: u64) -> Result<()> {
-    // Ignore a marker with another data ID. If this file is the wrong one, the other servers reject
-    // it.
-    let Some(marker) = SyncMarker::read(entry).filter(|marker| marker.data_id == title.data_id)
-    else {
-        return Ok(());
-    };
-    if marker.generation > title.generation {
-        bail!("It is an older copy of the file that the server last wrote.");
-    }
-    if marker.generation == title.generation && marker.synced_bytes > intact_bytes {
-        let synced_bytes = marker.synced_bytes;
-        bail!(
-            "The server had synced {synced_bytes} bytes, but only {intact_bytes} are intact.\n\
-             A copy of a running store's folder can look like this. Use make backup instead."
-        );
-    }
-    Ok(())
-}
-
 fn describe_save_error(path: &Path) -> String {
     format!(
         "cannot save to {} (acknowledged writes are safe)",
@@ -336,12 +278,6 @@ impl Wal {
     /// Returns the log's entry in the folder in which it was opened.
     pub(crate) fn entry(&self) -> &FolderEntry {
         &self.location.entry
-    }
-
-    /// Returns the ID of this server's data. It is a random number that was chosen when the log was
-    /// first created.
-    pub(crate) fn data_id(&self) -> u64 {
-        self.log.title.data_id
     }
 
     /// Returns the log's history, which follows its later writes.
@@ -378,13 +314,15 @@ impl Wal {
     }
 
     fn note_sync(&mut self) -> Result<()> {
-        *self.history.lock_synced() = self.log.position();
+        let position = self.log.position();
+        *self.history.synced.lock() = position;
         if !self.marker_rate_limit.try_acquire() {
             return Ok(());
         }
+        let marker_path = || self.entry().path().with_extension(MARKER_EXTENSION);
         self.marker_file
-            .write_all_at(&self.log.marker().encode(), 0)
-            .with_context(|| describe_save_error(&marker_path(self.entry().path())))
+            .write_all_at(&marker::encode(self.history.data_id, position), 0)
+            .with_context(|| describe_save_error(&marker_path()))
     }
 }
 
@@ -469,24 +407,20 @@ impl LogFile {
             bytes: self.used_bytes,
         }
     }
-
-    fn marker(&self) -> SyncMarker {
-        SyncMarker {
-            data_id: self.title.data_id,
-            generation: self.title.generation,
-            synced_bytes: self.used_bytes,
-        }
-    }
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::record::HEADER_BYTES;
     use super::*;
     use std::path::PathBuf;
     use tempfile::TempDir;
 
     const TEST_OWNER: &str = "server 0 of 3";
+
+    pub(crate) fn open(path: &Path) -> Result<(Persister, Wal)> {
+        super::open(&FolderEntry::from_path(path)?, TEST_OWNER)
+    }
 
     /// The contents of the log and of its marker file just after one record was synced.
     struct SyncedFiles {
@@ -509,10 +443,10 @@ mod tests {
         fn new() -> SampleLog {
             let folder = tempfile::tempdir().unwrap();
             let path = folder.path().join("server-0");
-            let (_, mut wal) = open(&path, TEST_OWNER).unwrap();
+            let (_, mut wal) = open(&path).unwrap();
             let capture = |wal: &Wal, state| SyncedFiles {
                 file: fs::read(&path).unwrap(),
-                marker: fs::read(marker_path(&path)).unwrap(),
+                marker: fs::read(path.with_extension(MARKER_EXTENSION)).unwrap(),
                 end: wal.used_bytes() as usize,
                 state,
             };
@@ -544,7 +478,7 @@ mod tests {
         }
 
         fn set_marker(&self, marker: &[u8]) {
-            fs::write(marker_path(&self.path), marker).unwrap();
+            fs::write(self.path.with_extension(MARKER_EXTENSION), marker).unwrap();
         }
 
         fn is_refused(&self, file: &[u8]) -> bool {
@@ -582,7 +516,7 @@ mod tests {
         fs::write(&sample.path, &torn).unwrap();
         sample.set_marker(&sample.stages[3].marker);
         for _ in 0..2 {
-            let (persister, _) = open(&sample.path, TEST_OWNER).unwrap();
+            let (persister, _) = open(&sample.path).unwrap();
             assert_eq!(persister.read_raft_state(), b"3");
             assert_eq!(persister.read_snapshot()[..], [3; 4]);
         }
@@ -626,11 +560,11 @@ mod tests {
     fn an_older_copy_is_refused_and_left_unchanged() {
         let sample = SampleLog::new();
         assert!(sample.is_refused(&sample.stages[5].file));
-        open(&sample.path, TEST_OWNER).unwrap();
+        open(&sample.path).unwrap();
         let older = &sample.stages[6].file;
         fs::write(&sample.path, older).unwrap();
         for _ in 0..2 {
-            let error = open(&sample.path, TEST_OWNER).map(drop).unwrap_err();
+            let error = open(&sample.path).map(drop).unwrap_err();
             assert!(error.to_string().contains("older copy"), "{error}");
         }
         assert!(fs::read(&sample.path).unwrap() == *older);
@@ -644,10 +578,10 @@ mod tests {
         let title = b"key/value server, format 1, server 0 of 3\n";
         fs::write(&sample.path, [title, &stage.file[first_record..]].concat()).unwrap();
         sample.set_marker(b"");
-        let (_, converted) = open(&sample.path, TEST_OWNER).unwrap();
-        let (persister, reopened) = open(&sample.path, TEST_OWNER).unwrap();
+        let (_, converted) = open(&sample.path).unwrap();
+        let (persister, reopened) = open(&sample.path).unwrap();
         assert_eq!(persister.read_raft_state(), stage.state);
-        assert_eq!(reopened.data_id(), converted.data_id());
+        assert_eq!(reopened.history.data_id, converted.history.data_id);
     }
 
     #[test]
@@ -656,7 +590,7 @@ mod tests {
         let path = folder.path().join("server-0");
         let mut stages = Vec::new();
         for _ in 0..2 {
-            let (_, mut wal) = open(&path, TEST_OWNER).unwrap();
+            let (_, mut wal) = open(&path).unwrap();
             for step in 0..4 {
                 stages.push((wal.history().progress(), fs::read(&path).unwrap()));
                 match step {
@@ -669,7 +603,7 @@ mod tests {
             let path = folder.path().join(format!("copy-{copied}"));
             fs::write(&path, file).unwrap();
             for _ in 0..6 {
-                let (_, mut wal) = open(&path, TEST_OWNER).unwrap();
+                let (_, mut wal) = open(&path).unwrap();
                 wal.append(RecordKind::Append, &[0; 1000], b"").unwrap();
                 for (reported, (progress, _)) in stages.iter().enumerate() {
                     assert_eq!(wal.history().has_lost(*progress), reported > copied);
@@ -682,7 +616,7 @@ mod tests {
     fn a_compaction_does_not_overwrite_a_file_that_took_the_place_of_the_log() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("server-0");
-        let (_, mut wal) = open(&path, TEST_OWNER).unwrap();
+        let (_, mut wal) = open(&path).unwrap();
         wal.compact(b"first", b"").unwrap();
         wal.location.check().unwrap();
 
@@ -700,8 +634,9 @@ mod tests {
     #[test]
     fn the_file_of_another_server_is_rejected() {
         let sample = SampleLog::new();
-        assert_eq!(read_cluster_size(&sample.path), Some(3));
-        let error = open(&sample.path, "server 0 of 5").map(drop).unwrap_err();
+        assert_eq!(read_title(&sample.path).unwrap().server_count(), Some(3));
+        let entry = FolderEntry::from_path(&sample.path).unwrap();
+        let error = super::open(&entry, "server 0 of 5").map(drop).unwrap_err();
         assert!(error.to_string().contains(TEST_OWNER), "{error}");
     }
 }

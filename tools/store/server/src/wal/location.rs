@@ -5,9 +5,9 @@ use crate::control;
 use crate::durable_file::FolderEntry;
 use crate::pinned::PinnedPath;
 use anyhow::{Result, anyhow, bail};
+use parking_lot::Mutex;
 use std::fs::File;
 use std::io;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread::sleep;
 use std::time::Duration;
 
@@ -32,15 +32,11 @@ impl LogLocation {
         })
     }
 
-    fn lock_file(&self) -> MutexGuard<'_, PinnedPath> {
-        self.file.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Makes `temporary`, which is open as `file`, the log. Fails if the current log is gone,
     /// because this would hide that, or overwrite a file that has taken the log's place.
     pub(super) fn replace_file(&self, temporary: &FolderEntry, file: &File) -> Result<()> {
         let next = PinnedPath::new(self.entry.path(), file.try_clone()?)?;
-        let mut current = self.lock_file();
+        let mut current = self.file.lock();
         current.check()?;
         temporary.rename_to(&self.entry)?;
         *current = next;
@@ -50,7 +46,7 @@ impl LogLocation {
     /// Fails if the log or its folder was deleted or moved.
     pub(super) fn check(&self) -> Result<()> {
         let owner = &self.owner;
-        let file_check = self.lock_file().check();
+        let file_check = self.file.lock().check();
         // The folder is checked last, so that the log is never blamed for a move of the folder.
         if let Err(cause) = self.entry.folder().check() {
             bail!("{owner} stopped, because {cause:#}.");

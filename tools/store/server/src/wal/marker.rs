@@ -8,47 +8,41 @@
 //! cost of a save. It can lag after a power cut or under heavy load, but it is never ahead of the
 //! log.
 
+use super::history::Position;
+use super::record::{decode_numbers, encode_numbers};
+use super::title::TitleLine;
 use crate::durable_file::FolderEntry;
-use std::path::{Path, PathBuf};
+use anyhow::{Result, ensure};
 
-pub(super) const MARKER_EXTENSION: &str = "started";
+pub(crate) const MARKER_EXTENSION: &str = "started";
 
-/// Returns the path of the marker file, which records how much of the log at `wal_path` was synced.
-pub(crate) fn marker_path(wal_path: &Path) -> PathBuf {
-    wal_path.with_extension(MARKER_EXTENSION)
+/// Returns the marker of the log with this data ID, which is synced up to `position`.
+pub(super) fn encode(data_id: u64, position: Position) -> Vec<u8> {
+    encode_numbers(&[data_id, position.generation, position.bytes])
 }
 
-/// A record of which log file was last synced, and up to which byte. It is stored as three
-/// little-endian numbers and their CRC-32.
-#[derive(Clone, Copy)]
-pub(super) struct SyncMarker {
-    pub(super) data_id: u64,
-    pub(super) generation: u64,
-    /// The offset at which the last synced record ends.
-    pub(super) synced_bytes: u64,
-}
-
-impl SyncMarker {
-    /// Reads the marker file of the log `wal`. Returns `None` if that file is missing or invalid.
-    /// A log in format 1 has an empty marker file, which counts as invalid.
-    pub(super) fn read(wal: &FolderEntry) -> Option<SyncMarker> {
-        let bytes = wal.with_extension(MARKER_EXTENSION).read().ok()?;
-        let (fields, checksum) = bytes.split_last_chunk()?;
-        let ([data_id, generation, synced_bytes], []) = fields.as_chunks() else {
-            return None;
-        };
-        let marker = SyncMarker {
-            data_id: u64::from_le_bytes(*data_id),
-            generation: u64::from_le_bytes(*generation),
-            synced_bytes: u64::from_le_bytes(*synced_bytes),
-        };
-        (crc32fast::hash(fields) == u32::from_le_bytes(*checksum)).then_some(marker)
+/// Checks the log `wal` against its marker. Fails if synced data is missing, either because only
+/// `intact_bytes` are valid or because the log was replaced by an older copy.
+pub(super) fn check(wal: &FolderEntry, title: &TitleLine, intact_bytes: u64) -> Result<()> {
+    let marker = wal.with_extension(MARKER_EXTENSION).read();
+    // The marker can be missing or damaged, and that of a log in format 1 is empty.
+    let Some([data_id, generation, synced_bytes]) = decode_numbers(&marker.unwrap_or_default())
+    else {
+        return Ok(());
+    };
+    // Ignore a marker with another data ID. If the log is the wrong one, the other servers reject
+    // it.
+    if data_id != title.data_id {
+        return Ok(());
     }
-
-    pub(super) fn encode(self) -> Vec<u8> {
-        let fields = [self.data_id, self.generation, self.synced_bytes];
-        let mut bytes = fields.map(u64::to_le_bytes).concat();
-        bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
-        bytes
-    }
+    ensure!(
+        generation <= title.generation,
+        "It is an older copy of the file that the server last wrote."
+    );
+    ensure!(
+        generation < title.generation || synced_bytes <= intact_bytes,
+        "The server had synced {synced_bytes} bytes, but only {intact_bytes} are intact.\n\
+         A copy of a running store's folder can look like this. Use make backup instead."
+    );
+    Ok(())
 }

@@ -69,6 +69,24 @@ pub(super) fn body_checksum(state: &[u8], snapshot: &[u8]) -> u32 {
     hasher.finalize()
 }
 
+/// Returns `numbers` followed by their checksum, as the small files beside a log store them.
+pub(super) fn encode_numbers(numbers: &[u64]) -> Vec<u8> {
+    let mut bytes = Vec::from_iter(numbers.iter().flat_map(|number| number.to_le_bytes()));
+    bytes.extend(crc32fast::hash(&bytes).to_le_bytes());
+    bytes
+}
+
+/// Undoes [`encode_numbers`]. Returns `None` if the length or the checksum is wrong.
+pub(super) fn decode_numbers<const N: usize>(bytes: &[u8]) -> Option<[u64; N]> {
+    let (fields, checksum) = bytes.split_last_chunk()?;
+    let (numbers, []) = fields.as_chunks() else {
+        return None;
+    };
+    let numbers: [_; N] = numbers.try_into().ok()?;
+    let is_intact = crc32fast::hash(fields) == u32::from_le_bytes(*checksum);
+    is_intact.then(|| numbers.map(u64::from_le_bytes))
+}
+
 /// The kind of [`Change`] that a record holds.
 #[derive(Clone, Copy, Default, PartialEq)]
 pub(crate) enum RecordKind {

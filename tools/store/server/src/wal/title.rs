@@ -18,27 +18,27 @@ const TITLE_PREFIX: &str = "key/value server, format ";
 /// The first line of a write-ahead log, which says which server and which version of its data the
 /// file holds.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct TitleLine {
+pub(crate) struct TitleLine {
     /// A random number that identifies this server's data. It is chosen when the log is first
     /// created, and changes only if the data is lost.
-    pub(super) data_id: u64,
+    pub(crate) data_id: u64,
     /// How many times the log has been rewritten. Each compaction and each restart increases it.
     pub(super) generation: u64,
     pub(super) incarnations: Vec<Incarnation>,
     /// The code that last wrote the data.
-    pub(super) fingerprint: Fingerprint,
+    pub(crate) fingerprint: Fingerprint,
     /// The server that the log belongs to, such as "server 1 of 3".
     pub(super) owner: String,
 }
 
 impl TitleLine {
     /// Creates a title with a new data ID.
-    pub(super) fn new(owner: &str) -> TitleLine {
+    pub(crate) fn new(owner: &str, fingerprint: Fingerprint) -> TitleLine {
         TitleLine {
             data_id: rand::random(),
             generation: 0,
             incarnations: Vec::new(),
-            fingerprint: Fingerprint::current(),
+            fingerprint,
             owner: owner.to_string(),
         }
     }
@@ -59,10 +59,7 @@ impl TitleLine {
         ) {
             return None;
         }
-        let mut title = TitleLine {
-            fingerprint: Fingerprint::unknown(),
-            ..TitleLine::new(owner)
-        };
+        let mut title = TitleLine::new(owner, Fingerprint::unknown());
         if let [data_id, generation, ..] = fields {
             title.data_id = u64::from_str_radix(data_id.strip_prefix("data ")?, 16).ok()?;
             title.generation = generation.strip_prefix("generation ")?.parse().ok()?;
@@ -94,7 +91,7 @@ impl TitleLine {
     }
 
     /// Returns the number of servers in the owner's cluster.
-    pub(super) fn server_count(&self) -> Option<usize> {
+    pub(crate) fn server_count(&self) -> Option<usize> {
         self.owner.rsplit_once(" of ")?.1.parse().ok()
     }
 }
