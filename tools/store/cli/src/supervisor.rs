@@ -20,7 +20,9 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::{Duration, SystemTime};
-use store_server::control::{self, Control, Event, LargeSaves, LinkState, ServerStatus};
+use store_server::control::{
+    self, Control, Event, LargeSaves, LinkState, ServerSettings, ServerStatus,
+};
 use store_server::fingerprint::Fingerprint;
 
 /// The exit codes with which a server process ends after a panic. The code is 2 if a thread from
@@ -139,12 +141,11 @@ pub struct ServerView {
 pub struct Supervisor {
     pub config: ClusterConfig,
     pub folder: LockedFolder,
-    /// The moment from which the servers' logs count their timestamps, as a duration since the Unix
-    /// epoch.
-    log_epoch: Duration,
+    /// The moment from which the servers' logs count their timestamps.
+    log_epoch: SystemTime,
     notices: Sender<Notice>,
-    /// See [`control::CONFIRMED_CODE_VARIABLE`]. It is empty until the user confirms a change.
-    confirmed_code: Mutex<String>,
+    /// See [`ServerSettings::confirmed_code`].
+    confirmed_code: Mutex<Option<Fingerprint>>,
     cluster: Mutex<Cluster>,
 }
 
@@ -177,7 +178,6 @@ impl Supervisor {
     /// Creates a supervisor with no running servers, and the channel for its notices.
     pub fn new(config: ClusterConfig, folder: LockedFolder) -> (Arc<Supervisor>, Receiver<Notice>) {
         let (notices, receiver) = channel();
-        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let cluster = Cluster {
             slots: config.addresses.iter().map(|_| ProcessSlot::Down).collect(),
             network: Network::new(config.addresses.len()),
@@ -186,7 +186,7 @@ impl Supervisor {
         let supervisor = Supervisor {
             config,
             folder,
-            log_epoch: now.saturating_sub(record::elapsed()),
+            log_epoch: SystemTime::now() - record::elapsed(),
             notices,
             confirmed_code: Mutex::default(),
             cluster: Mutex::new(cluster),
@@ -201,7 +201,7 @@ impl Supervisor {
     /// Lets the latest build open data that other code wrote.
     pub fn confirm_same_format(&self) -> Result<()> {
         let fingerprint = Fingerprint::from_binary(&self.config.server_binary)?;
-        *self.confirmed_code.lock() = fingerprint.to_string();
+        *self.confirmed_code.lock() = Some(fingerprint);
         Ok(())
     }
 
@@ -316,22 +316,19 @@ impl Supervisor {
         let config = &self.config;
         let (socket, child_socket) = UnixStream::pair()?;
         let events = socket.try_clone()?;
+        let settings = ServerSettings {
+            me: server,
+            addresses: config.addresses.clone(),
+            folder: config.folder.clone(),
+            folder_id: self.folder.id().to_string(),
+            confirmed_code: self.confirmed_code.lock().clone(),
+            allows_remote_clients: config.allows_remote_clients,
+            snapshot_threshold: config.snapshot_threshold,
+            log_epoch: self.log_epoch,
+        };
         let mut command = Command::new(&config.server_binary);
         command
-            .arg(self.log_epoch.as_micros().to_string())
-            .arg(server.to_string())
-            .arg(&config.folder)
-            .arg(config.snapshot_threshold.unwrap_or(0).to_string())
-            .args(&config.addresses)
-            .env(control::FOLDER_ID_VARIABLE, self.folder.id())
-            .env(
-                control::CONFIRMED_CODE_VARIABLE,
-                &*self.confirmed_code.lock(),
-            )
-            .env(
-                control::REMOTE_CLIENTS_VARIABLE,
-                config.allows_remote_clients.to_string(),
-            )
+            .arg(serde_json::to_string(&settings)?)
             .stdin(OwnedFd::from(child_socket))
             // Ctrl-C should reach only the supervisor. The servers then see their sockets close.
             .process_group(0);

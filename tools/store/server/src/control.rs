@@ -3,21 +3,35 @@
 //! Each message is one line of JSON. They travel in both directions over a Unix socket, which is
 //! the server's standard input. That leaves its standard output to the student's code.
 
+use crate::fingerprint::Fingerprint;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::time::Duration;
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
 
-/// The environment variable in which the supervisor passes the [ID](crate::pinned::PinnedPath::id)
-/// of the folder that it has locked. A server opens no other folder.
-pub const FOLDER_ID_VARIABLE: &str = "STORE_FOLDER_ID";
-
-/// The environment variable with the [fingerprint](crate::fingerprint) of the code that may open
-/// data from other code, because the user has confirmed that the format is the same.
-pub const CONFIRMED_CODE_VARIABLE: &str = "STORE_CONFIRMED_CODE";
-
-/// The environment variable that is `true` if a server accepts clients on other machines.
-pub const REMOTE_CLIENTS_VARIABLE: &str = "STORE_REMOTE_CLIENTS";
+/// The settings of one server, which the supervisor passes in JSON as the only argument.
+#[derive(Serialize, Deserialize)]
+pub struct ServerSettings {
+    /// The server's position in `addresses`.
+    pub me: usize,
+    /// The address of each server.
+    pub addresses: Vec<String>,
+    /// The data folder.
+    pub folder: PathBuf,
+    /// The [ID](crate::pinned::PinnedPath::id) of the folder that the supervisor has locked. The
+    /// server opens no other folder.
+    pub folder_id: String,
+    /// The code that may open data from other code, because the user has confirmed that the format
+    /// is the same.
+    pub confirmed_code: Option<Fingerprint>,
+    /// Whether the server accepts clients on other machines.
+    pub allows_remote_clients: bool,
+    /// The service's `maxraftstate`.
+    pub snapshot_threshold: Option<usize>,
+    /// The moment from which log lines count their timestamps.
+    pub log_epoch: SystemTime,
+}
 
 /// The exit code of a server that cannot use its data. The other servers can run without it.
 pub const UNUSABLE_DATA_EXIT_CODE: i32 = 3;
