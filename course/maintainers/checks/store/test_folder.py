@@ -1,4 +1,5 @@
 """Moves and deletes the data of a running store. Run it with `course/check store/folder`."""
+import json
 import os
 import shutil
 import signal
@@ -57,9 +58,16 @@ class FolderTests(MachineTest):
         """The folder can be replaced between the supervisor's check and the server's start."""
         self.start("SERVERS=1").stop()
         before = read_files(self.folder)
-        server = ["target/debug/store-server", "0", "0", self.folder, "0", f"{HOST}:{self.port}"]
         other = os.stat(self.parent)
-        result = make.run("env", f"STORE_FOLDER_ID={other.st_dev}:{other.st_ino}", *server)
+        settings = {
+            "me": 0,
+            "addresses": [f"{HOST}:{self.port}"],
+            "folder": self.folder,
+            "folder_id": f"{other.st_dev}:{other.st_ino}",
+            "allows_remote_clients": False,
+            "log_epoch": {"secs_since_epoch": 0, "nanos_since_epoch": 0},
+        }
+        result = make.run("target/debug/store-server", json.dumps(settings))
         self.assertIn(f"cannot start: {self.folder} was deleted or moved.", result.stdout)
         self.assertTrue(read_files(self.folder) == before)
 
