@@ -16,12 +16,8 @@ pub fn take(config: &ClusterConfig, file: &Path) -> Result<()> {
         config.folder.display()
     );
     data_dir::check_cluster_size(&config.folder, config.addresses.len())?;
-    let peers = Peers {
-        addresses: config.addresses.clone(),
-        secret: data_dir::load_secret(&config.folder)?,
-        ..Peers::default()
-    };
-    backup::take(&peers, file)?;
+    let secret = data_dir::load_secret(&config.folder)?;
+    backup::take(&Peers::new(config.addresses.clone(), secret), file)?;
     println!(
         "Wrote {}. It has every write that was acknowledged before this command.",
         file.display()

@@ -24,7 +24,7 @@ use std::net::TcpListener;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use store_server::peers::Peers;
 use store_server::{data_dir, link, listener};
 use supervisor::{ClusterConfig, Supervisor};
@@ -171,6 +171,14 @@ fn find_free_ports(count: u16) -> Result<u16> {
         .context("cannot find free ports on 127.0.0.1")
 }
 
+/// Waits until `is_done` returns true, or `timeout` has passed.
+fn wait_until(timeout: Duration, is_done: impl Fn() -> bool) {
+    let deadline = Instant::now() + timeout;
+    while !is_done() && Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
 fn main() {
     store_server::exit_with(run(&Options::parse()));
 }
@@ -194,11 +202,8 @@ fn run(options: &Options) -> Result<()> {
     for server in config.local_servers.clone() {
         listener::bind(&config.addresses[server])?;
     }
-    let peers = Arc::new(Peers {
-        addresses: config.addresses.clone(),
-        secret: data_dir::load_or_create_secret(&config.folder)?,
-        ..Peers::default()
-    });
+    let secret = data_dir::load_or_create_secret(&config.folder)?;
+    let peers = Arc::new(Peers::new(config.addresses.clone(), secret));
     record::start_clock();
     let (supervisor, notices) = Supervisor::new(config, folder);
     let result = match options.storm {

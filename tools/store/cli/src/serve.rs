@@ -10,6 +10,7 @@ mod prompt;
 mod status;
 
 use crate::supervisor::{Notice, ProcessState, Supervisor};
+use crate::wait_until;
 use anyhow::{Context, Result, bail, ensure};
 use clerks::ClerkProcesses;
 use client::PromptClient;
@@ -330,13 +331,6 @@ impl PromptSession<'_> {
             self.start_demo()?;
         }
         Ok(())
-    }
-}
-
-fn wait_until(timeout: Duration, is_done: impl Fn() -> bool) {
-    let deadline = Instant::now() + timeout;
-    while !is_done() && Instant::now() < deadline {
-        sleep(POLL_INTERVAL);
     }
 }
 

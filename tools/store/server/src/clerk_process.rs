@@ -90,11 +90,7 @@ pub fn serve() -> Result<()> {
         }
         exit_with(Ok(()))
     });
-    let peers = Arc::new(Peers {
-        addresses: cluster.addresses,
-        secret: cluster.secret,
-        ..Peers::default()
-    });
+    let peers = Arc::new(Peers::new(cluster.addresses, cluster.secret));
     let mut clerk = make_clerk(link::endpoints(&peers.links()));
     for operation in operations {
         let mut result = String::new();

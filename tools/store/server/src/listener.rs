@@ -98,13 +98,12 @@ fn is_local(socket: &TcpStream) -> io::Result<bool> {
     Ok(source.is_loopback() || source == socket.local_addr()?.ip().to_canonical())
 }
 
-/// Serves each connection on its own thread, for as long as the process runs. `saves` is `None`
-/// if the server's persister does not queue its saves.
+/// Serves each connection on its own thread, for as long as the process runs.
 pub fn accept_connections(
     listener: &TcpListener,
     peers: Arc<Peers>,
     clerks: ClerkPool,
-    saves: Option<Arc<GroupCommit>>,
+    saves: Arc<GroupCommit>,
     allows_remote_clients: bool,
 ) -> ! {
     let max_command_bytes = if peers.addresses.iter().all(|address| is_loopback(address)) {
@@ -142,7 +141,7 @@ pub fn accept_connections(
 
 struct ConnectionHandler {
     peers: Arc<Peers>,
-    saves: Option<Arc<GroupCommit>>,
+    saves: Arc<GroupCommit>,
     allows_remote_clients: bool,
     reserved_slots_used: AtomicUsize,
     shared: SharedSessionState,
@@ -172,8 +171,7 @@ impl ConnectionHandler {
                 let caller = self.peers.authenticate(&words, &mut stream)?;
                 drop(client_slot);
                 drop(reserved_slot);
-                self.peers
-                    .serve_requests(stream, caller, self.saves.as_deref())
+                self.peers.serve_requests(stream, caller, &self.saves)
             }
             (_, Err(refusal)) => stream.get_ref().write_all(refusal),
             (Err(error), _) if error.kind() != ErrorKind::InvalidData => Err(error),
@@ -203,10 +201,13 @@ impl Drop for ConnectionSlot<'_> {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+    use crate::group_commit::tests::TestDisk;
     use labrpc::Server;
 
-    /// Starts a cluster of one server, and waits until that server has found itself.
+    /// Starts a cluster of one server, and waits until that server has found itself. Without
+    /// `saves`, it gets a disk to which nothing is saved.
     pub(crate) fn start_server(handlers: Server, saves: Option<Arc<GroupCommit>>) -> Arc<Peers> {
+        let saves = saves.unwrap_or_else(|| TestDisk::new().saves);
         let listener = bind("127.0.0.1:0").unwrap();
         let server = Arc::new(Peers {
             addresses: vec![listener.local_addr().unwrap().to_string()],
@@ -226,11 +227,7 @@ pub(crate) mod tests {
 
     /// Returns the settings with which another process connects to `server`.
     pub(crate) fn remote_peers(server: &Peers) -> Peers {
-        Peers {
-            addresses: server.addresses.clone(),
-            secret: server.secret,
-            ..Peers::default()
-        }
+        Peers::new(server.addresses.clone(), server.secret)
     }
 
     #[test]

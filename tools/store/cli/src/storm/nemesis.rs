@@ -2,6 +2,7 @@
 
 use super::clients::completed_operations;
 use crate::supervisor::Supervisor;
+use crate::wait_until;
 use anyhow::Result;
 use harness::record::actions::{Action, CrashPoint};
 use rand::random_range;
@@ -9,7 +10,7 @@ use rand::seq::SliceRandom;
 use std::ops::Range;
 use std::sync::Arc;
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// How many operations should complete between two faults.
 pub const OPERATIONS_BETWEEN_FAULTS: u64 = 30;
@@ -151,13 +152,6 @@ impl Nemesis<'_> {
 fn wait_for_progress() {
     let goal = completed_operations() + OPERATIONS_BETWEEN_FAULTS;
     wait_until(MAX_PROGRESS_WAIT, || completed_operations() >= goal);
-}
-
-fn wait_until(timeout: Duration, is_done: impl Fn() -> bool) {
-    let deadline = Instant::now() + timeout;
-    while !is_done() && Instant::now() < deadline {
-        sleep(Duration::from_millis(1));
-    }
 }
 
 fn random_millis(range: Range<u64>) -> Duration {
