@@ -30,8 +30,8 @@ pub(crate) struct Watchdog {
 
 impl Watchdog {
     /// Checks for progress, and returns the running thread's backtrace if the simulation has made
-    /// no progress for `timeout`. Call this once every `interval`.
-    pub(crate) fn poll(&mut self, interval: Duration, timeout: Duration) -> Option<Vec<Frame>> {
+    /// no progress for [`HANG_TIMEOUT`]. Call this once every `interval`.
+    pub(crate) fn poll(&mut self, interval: Duration) -> Option<Vec<Frame>> {
         let cpu_time = process_cpu_time();
         let call_count = progress::scheduler_call_count();
         if call_count != self.last_call_count {
@@ -54,7 +54,7 @@ impl Watchdog {
         self.last_cpu_time = cpu_time;
         let is_unsimulated = InterceptMode::load().is_unsimulated();
         self.charge(elapsed, is_unsimulated, progress::unsimulated_call_count());
-        if self.time_without_progress < timeout {
+        if self.time_without_progress < HANG_TIMEOUT {
             return None;
         }
         Some(signal_backtraces::hung_thread_backtrace(
@@ -178,14 +178,13 @@ mod tests {
             ..Watchdog::default()
         };
         let interval = Duration::from_secs(5);
-        let timeout = HANG_TIMEOUT;
         // The spinning thread cannot use that much CPU time during three back-to-back polls.
         for _ in 0..3 {
-            assert!(watchdog.poll(interval, timeout).is_none());
+            assert!(watchdog.poll(interval).is_none());
         }
         let before = watchdog.time_without_progress;
         while watchdog.time_without_progress == before {
-            watchdog.poll(interval, timeout);
+            watchdog.poll(interval);
         }
         stop.store(true, Ordering::Relaxed);
         spinner.join().unwrap();

@@ -178,7 +178,7 @@ impl GroupCommit {
         let last_save = state.queued_save_count;
         state.write_started = Instant::now();
         if let Err(error) = MutexGuard::unlocked(state, || batch.write_to(&mut wal)) {
-            wal.location().exit_if_gone();
+            wal.location.exit_if_gone();
             crate::exit_with(Err(error));
         }
         if batch.replaces_file {

@@ -185,7 +185,7 @@ impl Membership {
     ///
     /// Fails if the server was told earlier that its data has gone back in time.
     pub fn load(wal: &Wal, server: usize, server_count: usize) -> Result<Self> {
-        let history = wal.history();
+        let history = wal.history.clone();
         let alone = Members::new(server, server_count, history.data_id, None);
         let entry = wal.entry().with_extension("members");
         let members = Members::decode(entry.path(), entry.read())?
@@ -196,7 +196,7 @@ impl Membership {
             return Err(gone_back_error(server, "Another server"));
         }
         let state = State {
-            is_new: members.is_restored() || (wal.was_empty() && !members.is_complete()),
+            is_new: members.is_restored() || (wal.was_empty && !members.is_complete()),
             members,
             founders: HashMap::new(),
             refused: HashMap::new(),

@@ -256,12 +256,14 @@ fn describe_save_error(path: &Path) -> String {
 
 /// An open write-ahead log.
 pub struct Wal {
-    location: Arc<LogLocation>,
+    pub(crate) location: Arc<LogLocation>,
     log: LogFile,
     marker_file: File,
     marker_rate_limit: RateLimit,
-    history: Arc<History>,
-    was_empty: bool,
+    /// The log's history, which follows its later writes.
+    pub(crate) history: Arc<History>,
+    /// Whether nothing had ever been persisted when the log was opened.
+    pub(crate) was_empty: bool,
 }
 
 impl Wal {
@@ -271,23 +273,9 @@ impl Wal {
         thread::spawn(move || location.watch_forever());
     }
 
-    pub(crate) fn location(&self) -> &LogLocation {
-        &self.location
-    }
-
     /// Returns the log's entry in the folder in which it was opened.
     pub(crate) fn entry(&self) -> &FolderEntry {
         &self.location.entry
-    }
-
-    /// Returns the log's history, which follows its later writes.
-    pub(crate) fn history(&self) -> Arc<History> {
-        self.history.clone()
-    }
-
-    /// Whether nothing had ever been persisted when the log was opened.
-    pub(crate) fn was_empty(&self) -> bool {
-        self.was_empty
     }
 
     /// Returns the size of the log's contents, without the preallocated zeros at the end of the
@@ -592,7 +580,7 @@ pub(crate) mod tests {
         for _ in 0..2 {
             let (_, mut wal) = open(&path).unwrap();
             for step in 0..4 {
-                stages.push((wal.history().progress(), fs::read(&path).unwrap()));
+                stages.push((wal.history.progress(), fs::read(&path).unwrap()));
                 match step {
                     1 => wal.compact(b"state", b"").unwrap(),
                     _ => wal.append(RecordKind::Append, b"entry", b"").unwrap(),
@@ -606,7 +594,7 @@ pub(crate) mod tests {
                 let (_, mut wal) = open(&path).unwrap();
                 wal.append(RecordKind::Append, &[0; 1000], b"").unwrap();
                 for (reported, (progress, _)) in stages.iter().enumerate() {
-                    assert_eq!(wal.history().has_lost(*progress), reported > copied);
+                    assert_eq!(wal.history.has_lost(*progress), reported > copied);
                 }
             }
         }

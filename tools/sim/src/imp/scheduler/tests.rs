@@ -49,6 +49,10 @@ fn simulate_with_priorities(seed: u64, f: impl FnOnce() + Send + 'static) -> Dur
     crate::run(options, "test", f).elapsed
 }
 
+fn simulate_in_new_process(f: impl FnOnce() + Send + 'static) {
+    run_in_new_process("seed 1", || _ = simulate_with_priorities(1, f));
+}
+
 #[test]
 fn simulations_can_follow_each_other_until_one_leaves_a_thread_behind() {
     let spawn_sleeper = || std::thread::spawn(|| std::thread::sleep(Duration::from_secs(60)));
@@ -125,9 +129,7 @@ fn lock_waits_are_attributed_to_the_sleeping_holder() {
             );
         }
     };
-    run_in_new_process("seed 1", || {
-        simulate_with_priorities(1, program);
-    });
+    simulate_in_new_process(program);
 }
 
 /// A worker thread makes progress while many other threads busy-wait for it, even if it has the
@@ -216,43 +218,37 @@ fn looking_at_a_run_does_not_change_it() {
 
 #[test]
 fn untagged_threads_never_read_the_same_time() {
-    run_in_new_process("seed 1", || {
-        simulate_with_priorities(1, || {
-            let times = parking_lot::Mutex::new(Vec::new());
-            let read_clock = || {
-                for _ in 0..100 {
-                    times.lock().push(Instant::now());
-                    allow_preemption();
-                }
-            };
-            std::thread::scope(|scope| {
-                for thread in [scope.spawn(read_clock), scope.spawn(read_clock)] {
-                    thread.join().unwrap();
-                }
-            });
-            assert!(times.into_inner().is_sorted_by(|a, b| a < b));
+    simulate_in_new_process(|| {
+        let times = parking_lot::Mutex::new(Vec::new());
+        let read_clock = || {
+            for _ in 0..100 {
+                times.lock().push(Instant::now());
+                allow_preemption();
+            }
+        };
+        std::thread::scope(|scope| {
+            for thread in [scope.spawn(read_clock), scope.spawn(read_clock)] {
+                thread.join().unwrap();
+            }
         });
+        assert!(times.into_inner().is_sorted_by(|a, b| a < b));
     });
 }
 
 #[test]
 fn the_wall_clock_never_repeats() {
-    run_in_new_process("seed 1", || {
-        simulate_with_priorities(1, || {
-            let times = Vec::from_iter((0..100).map(|_| SystemTime::now()));
-            assert!(times.is_sorted_by(|a, b| a < b));
-        });
+    simulate_in_new_process(|| {
+        let times = Vec::from_iter((0..100).map(|_| SystemTime::now()));
+        assert!(times.is_sorted_by(|a, b| a < b));
     });
 }
 
 #[test]
 fn a_loop_that_only_allocates_lets_time_pass_and_other_threads_run() {
-    run_in_new_process("seed 1", || {
-        simulate_with_priorities(1, || {
-            let sleeper = std::thread::spawn(|| std::thread::sleep(Duration::from_millis(5)));
-            while !sleeper.is_finished() {
-                black_box(Box::new(1));
-            }
-        });
+    simulate_in_new_process(|| {
+        let sleeper = std::thread::spawn(|| std::thread::sleep(Duration::from_millis(5)));
+        while !sleeper.is_finished() {
+            black_box(Box::new(1));
+        }
     });
 }
