@@ -23,7 +23,7 @@ use crate::ledger::choice::ChoiceOptions;
 use crate::ledger::corrections::{ClassData, CorrectionSemantics, Corrections};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable, NewLine};
 use crate::ledger::journal::Journal;
-use crate::ledger::records::Ledger;
+use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::snapshots::Snapshots;
 use crate::ledger::view;
 use crate::model::lateness::LatePolicy;
@@ -119,6 +119,7 @@ pub fn run(
         snapshots: &Snapshots::find(&found.submissions, &contents, &claims, lab),
         roster_current_until_runs: &roster_current_until_runs,
         folder,
+        lab,
         policy: &policy,
     };
     shutdown.check()?;
@@ -154,7 +155,7 @@ pub fn run(
         return console.print(&view::format_notices(&ledger, edits.collect()));
     };
 
-    let solutions = read_solutions(&ledger, lab);
+    let solutions = Vec::from_iter(ledger.records.iter().map(StudentRecord::solution_to_test));
     check_most_are_for_lab(&ledger, lab)?;
     let regraded = find_students_to_regrade(&arguments.again, &class, &ledger)?;
     // Machines that each grade a shard of the class must agree on the seed.
@@ -166,7 +167,7 @@ pub fn run(
         Some(stored) => stored,
         None => run.open_stored_results(results, first_seed)?,
     };
-    for solution in regraded.iter().filter_map(|&i| solutions[i].as_ref()) {
+    for solution in regraded.iter().filter_map(|&i| solutions[i]) {
         stored.discard(solution)?;
     }
     let grader = Grader {
@@ -179,10 +180,6 @@ pub fn run(
 }
 
 impl ClassRun<'_> {
-    fn lab(&self) -> Lab {
-        self.configuration.options.part.lab()
-    }
-
     fn open_stored_results(
         &self,
         results: &ResultsFolder,
@@ -225,7 +222,6 @@ impl ClassRun<'_> {
                 ..*self.data
             };
             let options = ChoiceOptions {
-                lab: self.lab(),
                 rule: self.configuration.settings.attempt,
                 points: TestPoints {
                     max: self.scheme.points_with_extra_credit,
@@ -292,10 +288,8 @@ impl ClassRun<'_> {
                 max_points: self.scheme.points_with_extra_credit,
             },
             run: journal.run,
-            policy: self.data.policy,
             grade_book: self.data.grade_book,
             scheme: self.scheme,
-            lab: self.lab(),
         })
     }
 
@@ -309,7 +303,7 @@ impl ClassRun<'_> {
         console: &mut Console<'_>,
     ) -> Result<()> {
         let options = &self.configuration.options;
-        let mut rounds = TestRounds::new(self.arguments, grader, stored, self.lab());
+        let mut rounds = TestRounds::new(self.arguments, grader, stored);
         let mut resemblances: HashMap<Solution, Option<String>> = HashMap::new();
         let mut is_first_round = true;
         let mut given = self.read_given_grades(results, journal)?;
@@ -341,12 +335,11 @@ impl ClassRun<'_> {
             };
             let questions = inquiry.ask(&mut ledger)?;
             self.write_ledger(results, &ledger)?;
-            let solutions = read_solutions(&ledger, self.lab());
-            let find_resemblance = |solution: &Option<Solution>| {
+            let find_resemblance = |record: &StudentRecord| {
                 if !handin::provided_raft::solves(options.part) {
                     return None;
                 }
-                let entry = resemblances.entry(solution.clone()?);
+                let entry = resemblances.entry(record.solution_to_test()?.clone());
                 entry.or_insert_with_key(describe_resemblance).clone()
             };
             let mut output = OutputWriter {
@@ -359,17 +352,16 @@ impl ClassRun<'_> {
                 question_lines: format_questions(&questions, &self.corrections)?,
                 scheme: self.scheme,
                 assignment: assignment_title(options),
-                solutions: &solutions,
                 test_results: ledger
                     .records
                     .iter()
                     .map(|r| rounds.find_results(r))
                     .collect(),
-                resemblances: solutions.iter().map(find_resemblance).collect(),
+                resemblances: ledger.records.iter().map(find_resemblance).collect(),
             };
             for (student, record) in ledger.records.iter().enumerate() {
                 output.write_feedback(student)?;
-                results.save_sources(&record.name, solutions[student].as_ref())?;
+                results.save_sources(&record.name, record.solution_to_test())?;
             }
             let reused_count = output.test_results.iter().flatten().count();
             if is_first_round && reused_count > 0 {
@@ -442,19 +434,13 @@ fn update_corrections(
     Ok(table)
 }
 
-/// Returns the solution of each student's attempt to test.
-fn read_solutions(ledger: &Ledger, lab: Lab) -> Vec<Option<Solution>> {
-    let attempts = ledger.records.iter().map(|record| record.attempt_to_test());
-    attempts.map(|one| one?.solution(lab).cloned()).collect()
-}
-
 /// Fails if most submissions are for the other lab, because they would all get zero points.
 fn check_most_are_for_lab(ledger: &Ledger, lab: Lab) -> Result<()> {
     let mut count = 0;
     let mut other_lab_count = 0;
     for attempt in ledger.records.iter().filter_map(|r| r.attempt_to_test()) {
         let upload = &attempt.submission;
-        if attempt.has_solution(lab) || !attempt.other_copies(lab).is_empty() {
+        if attempt.has_solution() || !attempt.other_copies().is_empty() {
             count += 1;
         } else if upload.read_solution(lab.other()).is_some() {
             other_lab_count += 1;
@@ -589,7 +575,7 @@ fn print_final_report(
     if let Some(book) = run.data.grade_book {
         let part = run.configuration.options.part;
         let is_named = run.configuration.settings.column.is_some();
-        book.check_column(run.lab().number(), &part.to_string(), is_named)?;
+        book.check_column(run.data.lab.number(), &part.to_string(), is_named)?;
     }
     if let Some(book) = run.data.grade_book
         && let Some(max) = book.max_grade()

@@ -14,7 +14,6 @@ use crate::model::submission::file_name;
 use crate::results::console::Console;
 use crate::results::output::OutputWriter;
 use anyhow::Result;
-use grade::lab::Lab;
 use handin::write_atomically;
 use std::collections::{BTreeSet, HashMap};
 use std::fs;
@@ -42,7 +41,6 @@ pub struct TestRounds<'a> {
     arguments: &'a Arguments,
     grader: Grader<'a>,
     stored: &'a StoredTestResults,
-    lab: Lab,
     /// The results that last only for this run. Either the grader failed, or it rejected an upload
     /// without a solution, which takes no time.
     unstored: HashMap<UploadKey, TestResults>,
@@ -56,13 +54,11 @@ impl<'a> TestRounds<'a> {
         arguments: &'a Arguments,
         grader: Grader<'a>,
         stored: &'a StoredTestResults,
-        lab: Lab,
     ) -> TestRounds<'a> {
         TestRounds {
             arguments,
             grader,
             stored,
-            lab,
             unstored: HashMap::new(),
             unannounced: BTreeSet::new(),
             has_prepared: false,
@@ -73,7 +69,7 @@ impl<'a> TestRounds<'a> {
     pub fn find_results(&self, record: &StudentRecord) -> Option<TestResults> {
         let attempt = record.attempt_to_test()?;
         let unstored = self.unstored.get(&UploadKey::new(attempt)).cloned();
-        unstored.or_else(|| self.stored.read(attempt.solution(self.lab)?))
+        unstored.or_else(|| self.stored.read(attempt.solution()?))
     }
 
     /// Runs the next round, and updates the tables and the feedback after each result. Returns
@@ -102,17 +98,18 @@ impl<'a> TestRounds<'a> {
             self.has_prepared = true;
         }
 
+        let records = &output.ledger.records;
         let started = Instant::now();
         let mut finished_count = 0;
         self.grader
             .run_all(&jobs, self.arguments.jobs, |job, log| {
-                let solution = output.solutions[job.students[0]].as_ref();
+                let solution = records[job.students[0]].solution_to_test();
                 let unstored = self.stored.record_run(solution, &job.stages, log)?;
                 let results = unstored.clone().or_else(|| self.stored.read(solution?));
 
                 let mut lines = Vec::new();
                 for &student in &job.students {
-                    let record = &output.ledger.records[student];
+                    let record = &records[student];
                     let Some(attempt) = record.attempt_to_test() else {
                         continue;
                     };
@@ -129,7 +126,7 @@ impl<'a> TestRounds<'a> {
                     {
                         lines.push(describe_result(&grade));
                     } else {
-                        lines.push(describe_tested(record, attempt, self.lab));
+                        lines.push(describe_tested(record, attempt));
                         self.unannounced.insert(student);
                     }
                 }
@@ -152,15 +149,16 @@ impl<'a> TestRounds<'a> {
     /// A submission without a valid solution gets a job of its own, in which the grader says what
     /// is wrong with it.
     fn plan_jobs(&self, output: &OutputWriter<'_>) -> Result<Vec<GradingJob>> {
+        let records = &output.ledger.records;
         let mut jobs: Vec<GradingJob> = Vec::new();
-        for (student, record) in output.ledger.records.iter().enumerate() {
+        for (student, record) in records.iter().enumerate() {
             let attempt = record.attempt_to_test();
             let Some(attempt) = attempt.filter(|_| output.test_results[student].is_none()) else {
                 continue;
             };
-            let solution = output.solutions[student].as_ref();
+            let solution = attempt.solution();
             let has_same_solution = |job: &&mut GradingJob| {
-                solution.is_some() && output.solutions[job.students[0]].as_ref() == solution
+                solution.is_some() && records[job.students[0]].solution_to_test() == solution
             };
             if let Some(job) = jobs.iter_mut().find(has_same_solution) {
                 job.students.push(student);
@@ -181,7 +179,7 @@ impl<'a> TestRounds<'a> {
             let scratch_dir = output.results.sources_dir(&record.name);
             jobs.push(GradingJob {
                 students: vec![student],
-                input: prepare_input(attempt, self.lab, scratch_dir)?,
+                input: prepare_input(attempt, scratch_dir)?,
                 stages,
                 args,
             });
@@ -215,10 +213,10 @@ impl<'a> TestRounds<'a> {
 
 /// Returns what the grader should read for `attempt`. The grader takes one path, so the loose files
 /// or the commit of an upload without a solution are put in `scratch_dir`.
-fn prepare_input(attempt: &Attempt, lab: Lab, scratch_dir: PathBuf) -> Result<JobInput> {
+fn prepare_input(attempt: &Attempt, scratch_dir: PathBuf) -> Result<JobInput> {
     let upload = &attempt.submission;
     // Students with the same solution share the grader's output, so it must not describe an upload.
-    if let Some(solution) = attempt.solution(lab) {
+    if let Some(solution) = attempt.solution() {
         return Ok(JobInput::Solution(solution.clone()));
     }
     Ok(match (upload.commit_to_extract(), &upload.paths[..]) {
@@ -238,9 +236,9 @@ fn prepare_input(attempt: &Attempt, lab: Lab, scratch_dir: PathBuf) -> Result<Jo
     })
 }
 
-fn describe_tested(record: &StudentRecord, attempt: &Attempt, lab: Lab) -> String {
+fn describe_tested(record: &StudentRecord, attempt: &Attempt) -> String {
     let line = format!("{}: tested {}", record.name, attempt.file);
-    match attempt.contents(lab).graded_folder() {
+    match attempt.contents().graded_folder() {
         Some(folder) => format!("{line} (the copy in {folder:?})"),
         None => line,
     }

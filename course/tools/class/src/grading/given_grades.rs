@@ -11,9 +11,8 @@ use crate::ledger::attempt::Attempt;
 use crate::ledger::attempt_rule::{AttemptRule, is_more};
 use crate::ledger::recorded_lateness::read_stated_lateness;
 use crate::ledger::records::StudentRecord;
-use crate::model::lateness::{LatePolicy, StatedLateness};
+use crate::model::lateness::StatedLateness;
 use crate::model::stable_hash::hash_test_run;
-use grade::lab::Lab;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,10 +23,8 @@ pub struct GivenGrades<'a> {
     pub rules: ClassRules,
     /// The number of the current run.
     pub run: u32,
-    pub policy: &'a LatePolicy,
     pub grade_book: Option<&'a GradeBook<'a>>,
     pub scheme: &'a GradingScheme,
-    pub lab: Lab,
 }
 
 /// Identifies the class's rules, as far as changing them can explain a lower grade.
@@ -129,7 +126,7 @@ impl GivenGrades<'_> {
     }
 
     pub fn stated_lateness(&self, student: usize) -> Option<StatedLateness> {
-        read_stated_lateness(self.grade_book?, student, self.policy)
+        read_stated_lateness(self.grade_book?, student, &self.scheme.late_policy)
     }
 
     /// Returns whether an import may have replaced the score that the grade book shows.
@@ -142,7 +139,7 @@ impl GivenGrades<'_> {
     /// sum before its late penalty and tweak.
     pub fn score_to_import(&self, record: &StudentRecord, grade: &Grade) -> Option<f64> {
         match record.autolab {
-            Some(formula) => formula.sum_for_total(grade.points?, self.policy),
+            Some(formula) => formula.sum_for_total(grade.points?, &self.scheme.late_policy),
             None => grade.scaled_grade,
         }
     }
@@ -213,8 +210,7 @@ impl GivenGrades<'_> {
     pub fn has_chosen_workspace_in_old_upload(&self, record: &StudentRecord) -> bool {
         let found = self.basis(record).zip(record.graded_attempt());
         found.is_some_and(|(old, graded)| {
-            graded.serial() <= old.last_serial
-                && graded.contents(self.lab).graded_folder().is_some()
+            graded.serial() <= old.last_serial && graded.contents().graded_folder().is_some()
         })
     }
 
@@ -295,7 +291,7 @@ impl GivenGrades<'_> {
 
     fn describe_basis(&self, record: &StudentRecord) -> GradeBasis {
         let graded = record.graded_attempt();
-        let solution = graded.and_then(|one| one.solution(self.lab));
+        let solution = graded.and_then(|one| one.solution());
         GradeBasis {
             rules: self.rules,
             corrections: Correction::list(record),

@@ -9,7 +9,6 @@ use crate::ledger::records::StudentRecord;
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
-use grade::lab::Lab;
 use grade::{GradingResult, Options, Reason, describe_extra_credit};
 
 /// The name that stands in for a test's name in a list of failures, if the submission failed to
@@ -22,7 +21,6 @@ pub const HANDOUT_REQUEST: &str =
 
 /// How points become a grade.
 pub struct GradingScheme {
-    lab: Lab,
     /// The points for all tests, including extra credit.
     pub points_with_extra_credit: f64,
     pub test_names: Vec<&'static str>,
@@ -64,7 +62,6 @@ impl GradingScheme {
             .and_then(GradeBook::max_grade);
         let chosen_maximum = settings.full_marks.or(settings.out_of);
         Ok(GradingScheme {
-            lab: options.part.lab(),
             points_with_extra_credit,
             test_names: tests.iter().map(|(test, _)| test.problem).collect(),
             full_marks,
@@ -280,7 +277,7 @@ impl Grade {
                 self.calculation_steps.push(format!("Graded: {choice}"));
                 notes.push(choice);
             }
-            if let Some(folder) = attempt.contents(scheme.lab).graded_folder() {
+            if let Some(folder) = attempt.contents().graded_folder() {
                 self.calculation_steps
                     .push(format!("Graded workspace: {folder:?}"));
             }

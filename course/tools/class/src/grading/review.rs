@@ -25,7 +25,6 @@ use crate::ledger::repeats::is_new_since;
 use crate::model::lateness::LatePolicy;
 use crate::model::lms;
 use crate::model::submission::Contents;
-use grade::lab::Lab;
 
 /// The evidence that a class's grades are compared with.
 #[derive(Clone, Copy)]
@@ -68,8 +67,7 @@ impl Reviewer<'_> {
         let review = GradeReview {
             stored: self.stored,
             given,
-            policy: given.policy,
-            lab: given.lab,
+            policy: &given.scheme.late_policy,
             ledger,
             record,
             grade: &computed,
@@ -106,7 +104,6 @@ struct GradeReview<'a> {
     stored: &'a StoredTestResults,
     given: &'a GivenGrades<'a>,
     policy: &'a LatePolicy,
-    lab: Lab,
     ledger: &'a Ledger,
     record: &'a StudentRecord,
     grade: &'a Grade,
@@ -150,9 +147,9 @@ impl GradeReview<'_> {
         } else {
             correction.last_seen_run()
         };
-        is_new_since(&self.record.attempts, attempt, last_seen_run, self.lab)
+        is_new_since(&self.record.attempts, attempt, last_seen_run)
             && matches!(
-                attempt.contents(self.lab),
+                attempt.contents(),
                 Contents::Solution { .. } | Contents::Unreadable(_)
             )
     }

@@ -19,6 +19,8 @@ pub struct Attempt {
     /// attempts have the same index.
     pub upload_id: usize,
     pub submission: Submission,
+    /// The lab whose solution is read from the upload.
+    pub lab: Lab,
     pub lazy_contents: LazyContents,
     /// If a folder was selected, the attempt as it is with the copy that the grader's rules pick.
     pub without_selection: Option<Box<Attempt>>,
@@ -129,12 +131,12 @@ impl Attempt {
         }
     }
 
-    pub fn contents(&self, lab: Lab) -> &Contents {
+    pub fn contents(&self) -> &Contents {
         let contents = &self.lazy_contents.contents;
         contents.get_or_init(|| {
-            let by_rule = self.submission.read_contents(lab);
+            let by_rule = self.submission.read_contents(self.lab);
             // The rules know only workspaces, but the selected copy may be in an archive.
-            match self.find_selected_copy(lab) {
+            match self.find_selected_copy() {
                 Some(copy) if by_rule.solution() != Some(&copy.solution) => Contents::Solution {
                     solution: copy.solution.clone(),
                     folder: Some(copy.location.clone()),
@@ -150,47 +152,47 @@ impl Attempt {
         self.submission.workspace_rule.folder.as_deref()
     }
 
-    fn find_selected_copy(&self, lab: Lab) -> Option<&SolutionCopy> {
+    fn find_selected_copy(&self) -> Option<&SolutionCopy> {
         let folder = self.selected_folder()?;
-        let mut copies = self.copies(lab).iter();
+        let mut copies = self.copies().iter();
         copies.find(|copy| copy.location == folder)
     }
 
     /// Returns every complete copy of the lab in the upload.
-    pub fn copies(&self, lab: Lab) -> &[SolutionCopy] {
+    pub fn copies(&self) -> &[SolutionCopy] {
         let copies = &self.lazy_contents.copies;
-        copies.get_or_init(|| self.submission.read_copies(lab))
+        copies.get_or_init(|| self.submission.read_copies(self.lab))
     }
 
     /// Returns the copies that could earn other points than the attempt's solution.
-    pub fn other_copies(&self, lab: Lab) -> &[SolutionCopy] {
+    pub fn other_copies(&self) -> &[SolutionCopy] {
         let rule = &self.submission.workspace_rule;
-        let select = || rule.select_other_copies(self.copies(lab), self.solution(lab));
+        let select = || rule.select_other_copies(self.copies(), self.solution());
         self.lazy_contents.other_copies.get_or_init(select)
     }
 
     /// Returns where in the upload the attempt's solution is.
-    pub fn solution_location(&self, lab: Lab) -> Option<&str> {
-        let solution = self.solution(lab)?;
-        let copies = self.copies(lab).iter();
+    pub fn solution_location(&self) -> Option<&str> {
+        let solution = self.solution()?;
+        let copies = self.copies().iter();
         let mut locations = copies
             .filter(|copy| copy.solution == *solution)
             .map(|copy| copy.location.as_str());
-        let folder = self.contents(lab).graded_folder();
+        let folder = self.contents().graded_folder();
         let in_graded_folder = locations.clone().find(|&one| Some(one) == folder);
         in_graded_folder.or(locations.next())
     }
 
     /// Returns whether both attempts have the same solution, and the same other copies.
-    pub fn has_same_copies(&self, other: &Attempt, lab: Lab) -> bool {
-        let others = other.other_copies(lab).iter().map(|copy| &copy.solution);
-        let own = self.other_copies(lab).iter().map(|copy| &copy.solution);
-        self.solution(lab) == other.solution(lab) && own.eq(others)
+    pub fn has_same_copies(&self, other: &Attempt) -> bool {
+        let others = other.other_copies().iter().map(|copy| &copy.solution);
+        let own = self.other_copies().iter().map(|copy| &copy.solution);
+        self.solution() == other.solution() && own.eq(others)
     }
 
     /// Returns the names of the files that may have a solution, but that the grader does not use.
-    pub fn unused_code(&self, lab: Lab) -> &[String] {
-        let find = || self.submission.find_unused_code(self.contents(lab), lab);
+    pub fn unused_code(&self) -> &[String] {
+        let find = || self.submission.find_unused_code(self.contents(), self.lab);
         self.lazy_contents.unused_code.get_or_init(find)
     }
 
@@ -203,16 +205,16 @@ impl Attempt {
             .as_deref()
     }
 
-    pub fn solution(&self, lab: Lab) -> Option<&Solution> {
-        self.contents(lab).solution()
+    pub fn solution(&self) -> Option<&Solution> {
+        self.contents().solution()
     }
 
-    pub fn has_solution(&self, lab: Lab) -> bool {
-        self.solution(lab).is_some()
+    pub fn has_solution(&self) -> bool {
+        self.solution().is_some()
     }
 
-    pub fn has_same_code(&self, other: &Attempt, lab: Lab) -> bool {
-        self.has_solution(lab) && self.solution(lab) == other.solution(lab)
+    pub fn has_same_code(&self, other: &Attempt) -> bool {
+        self.has_solution() && self.solution() == other.solution()
     }
 
     /// Returns whether this upload is known to have come after `other`. If this is false in both

@@ -4,7 +4,6 @@
 use crate::ledger::attempt::Attempt;
 use crate::model::lateness::{LatePolicy, Lateness};
 use clap::ValueEnum;
-use grade::lab::Lab;
 use grade::{GradingResult, TestScore, is_handed_out_code};
 use handin::Solution;
 use serde::{Deserialize, Serialize};
@@ -73,7 +72,6 @@ pub struct Comparison<'a> {
     pub attempts: &'a [Attempt],
     pub points: TestPoints<'a>,
     pub policy: &'a LatePolicy,
-    pub lab: Lab,
 }
 
 impl Comparison<'_> {
@@ -83,7 +81,7 @@ impl Comparison<'_> {
     }
 
     pub fn results(&self, index: usize) -> Option<TestSummary> {
-        (self.points.find)(self.attempts[index].solution(self.lab)?)
+        (self.points.find)(self.attempts[index].solution()?)
     }
 
     /// Returns whether the attempt at `index` would earn more than `points` if it passed all tests.
@@ -115,8 +113,7 @@ impl Comparison<'_> {
 
     /// Returns the newest of the `candidates` whose solution has not been tested.
     pub fn find_untested(&self, candidates: &[usize]) -> Option<usize> {
-        let is_untested =
-            |&i: &usize| self.attempts[i].has_solution(self.lab) && self.points(i).is_none();
+        let is_untested = |&i: &usize| self.attempts[i].has_solution() && self.points(i).is_none();
         candidates.iter().copied().find(is_untested)
     }
 

@@ -9,13 +9,10 @@ use crate::model::indexes_where;
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::model::lms;
 use crate::model::submission::Contents;
-use grade::lab::Lab;
 
 /// How to choose among a student's attempts.
 #[derive(Clone, Copy)]
 pub struct ChoiceOptions<'a> {
-    /// The lab whose source files are compared.
-    pub lab: Lab,
     /// Which attempt counts, or `None` if the instructor has not said.
     pub rule: Option<AttemptRule>,
     pub points: TestPoints<'a>,
@@ -72,7 +69,7 @@ impl UploadChooser<'_> {
             let attempt = &attempts[index];
             let is_repeat_of = |graded: usize| {
                 let graded = &attempts[graded];
-                attempt.is_newer_than(graded) && attempt.has_same_code(graded, self.options.lab)
+                attempt.is_newer_than(graded) && attempt.has_same_code(graded)
             };
             attempts[index].decision = if self.is_too_late(attempt) {
                 Decision::TooLate
@@ -109,7 +106,7 @@ impl UploadChooser<'_> {
     }
 
     fn find_original(&self, attempts: &[Attempt], index: usize) -> usize {
-        find_original(attempts, index, self.policy, self.options.lab)
+        find_original(attempts, index, self.policy)
     }
 
     /// Returns whether the late policy accepts both the attempt at `index` and the upload that it
@@ -141,7 +138,7 @@ impl UploadChooser<'_> {
             let is_assigned_later = other.assigned_on_line > Some(verdict.line)
                 && other.submission.account != chosen.submission.account;
             let seen_run = verdict.file.written_after_run;
-            is_assigned_later || is_new_since(attempts, other, seen_run, self.options.lab)
+            is_assigned_later || is_new_since(attempts, other, seen_run)
         };
         if let Some(rival) = rivals.into_iter().find(is_new) {
             let new = &attempts[self.find_original(attempts, rival)];
@@ -299,7 +296,7 @@ impl UploadChooser<'_> {
             });
         }
         // If such an upload is not missing, the grader will report why it cannot be read.
-        let is_unknown = |&i: &usize| *attempts[i].contents(self.options.lab) == Contents::Unknown;
+        let is_unknown = |&i: &usize| *attempts[i].contents() == Contents::Unknown;
         let index = match rivals.into_iter().find(is_unknown).or(best) {
             Some(index) => index,
             None => self.find_latest(attempts, accepted)?,
@@ -326,7 +323,6 @@ impl UploadChooser<'_> {
             attempts,
             points: self.options.points,
             policy: self.policy,
-            lab: self.options.lab,
         }
     }
 
@@ -339,7 +335,7 @@ impl UploadChooser<'_> {
         };
         let is_replacement =
             |other: &Attempt| !other.submission.is_missing() && other.is_newer_than(attempt);
-        if !attempt.has_solution(self.options.lab) {
+        if !attempt.has_solution() {
             return Err(Doubt::about_missing_upload(attempt));
         }
         if self.instructors_choice == Some(index) || attempts.iter().any(is_replacement) {
@@ -369,7 +365,7 @@ impl UploadChooser<'_> {
             let is_by_hand = |one: &Attempt| *one.submission.system == lms::COLLECTED_BY_HAND;
             is_by_hand(first) == is_by_hand(other)
                 && other.claim.account != first.claim.account
-                && !first.has_same_code(other, self.options.lab)
+                && !first.has_same_code(other)
         };
         match unassigned.iter().find(is_by_another_person) {
             Some(other) => {
@@ -387,13 +383,13 @@ impl UploadChooser<'_> {
         let mut rivals = tied.to_vec();
         if rivals.len() > 1 {
             // An archive without a solution, such as one with logs, does not compete.
-            rivals.retain(|&index| attempts[index].has_solution(self.options.lab));
+            rivals.retain(|&index| attempts[index].has_solution());
         }
         let [first, ref others @ ..] = rivals[..] else {
             return Ok(tied[0]);
         };
         let attempt = &attempts[first];
-        let differs = |other: &&Attempt| !attempt.has_same_code(other, self.options.lab);
+        let differs = |other: &&Attempt| !attempt.has_same_code(other);
         match others.iter().map(|&index| &attempts[index]).find(differs) {
             Some(other) => {
                 let fact = format!("either {} or {} may be newer", attempt.file, other.file);

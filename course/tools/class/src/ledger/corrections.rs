@@ -19,6 +19,7 @@ use crate::model::lateness::LatePolicy;
 use crate::model::submission::{LazyContents, Submission, relative_path};
 use crate::tables::reader::parse_number;
 use anyhow::{Context, Result, ensure};
+use grade::lab::Lab;
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
 use unicode_normalization::UnicodeNormalization;
@@ -160,6 +161,7 @@ pub struct ClassData<'a> {
     /// roster was up to date. The row does not describe uploads that appeared in later runs.
     pub roster_current_until_runs: &'a [u32],
     pub folder: &'a Path,
+    pub lab: Lab,
     pub policy: &'a LatePolicy,
 }
 

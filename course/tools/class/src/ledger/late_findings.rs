@@ -3,7 +3,7 @@
 use crate::ledger::attempt::{Attempt, Decision, find_newest};
 use crate::ledger::correction_values::Extension;
 use crate::ledger::corrections::{
-    ClassData, Corrected, Corrections, DaysLateCorrection, DaysLateTarget, MatchingUploads,
+    ClassData, Corrected, DaysLateCorrection, DaysLateTarget, MatchingUploads,
 };
 use crate::ledger::journal::{CorrectionLineRecord, Journal, RosterTimeRecord};
 use crate::ledger::roster_uploads::OUTDATED_ROSTER_MESSAGE;
@@ -11,17 +11,15 @@ use crate::model::indexes_where;
 use crate::model::lateness::{Lateness, LatenessFinding, StatedLateness, days_late, format_time};
 use crate::model::lms;
 use crate::model::submission::{Submission, SubmissionTime};
-use grade::lab::Lab;
 use jiff::{Span, ZonedDateTime};
 
 /// Works out the lateness of one student's uploads.
 pub struct LatenessFinder<'a> {
     pub data: &'a ClassData<'a>,
-    pub corrections: &'a Corrections,
+    pub extension: Option<&'a Corrected<Extension>>,
     /// The `days late` corrections about the student or the student's uploads, in order.
     pub days_late: Vec<&'a DaysLateCorrection>,
     pub student: usize,
-    pub lab: Lab,
     /// How late the course system counts the student's last upload.
     pub stated: Option<StatedLateness>,
     /// The index of the attempt that the instructor chose to grade, if any.
@@ -49,11 +47,10 @@ impl LatenessFinder<'_> {
             }
         }
 
-        let corrections = self.corrections.students.get(&self.student);
-        let extension = corrections.and_then(|one| one.extension.as_ref());
         for index in 0..attempts.len() {
-            attempts[index].extension_days =
-                extension.map_or(0, |one| self.length_in_days(&one.value));
+            attempts[index].extension_days = self
+                .extension
+                .map_or(0, |one| self.length_in_days(&one.value));
             attempts[index].late_finding = if let Some(days) = &attempts[index].corrected_days_late
             {
                 LatenessFinding::new(Lateness::Days(days.value), days.source())
@@ -72,7 +69,7 @@ impl LatenessFinder<'_> {
             }
             let stated = self.stated_lateness_for(attempt, journal);
             self.apply_stated_lateness(attempt, stated);
-            if let Some(extension) = extension {
+            if let Some(extension) = self.extension {
                 self.apply_extension(attempt, extension, stated);
             }
         }
@@ -151,10 +148,9 @@ impl LatenessFinder<'_> {
             targets = vec![instructors_choice];
         } else if targets.len() > 1 {
             let mut solutions = targets.iter().map(|&index| &attempts[index]);
-            let first = solutions.find(|attempt| attempt.has_solution(self.lab));
+            let first = solutions.find(|attempt| attempt.has_solution());
             let differs = |other: &Attempt| {
-                other.has_solution(self.lab)
-                    && first.is_some_and(|first| !first.has_same_code(other, self.lab))
+                other.has_solution() && first.is_some_and(|first| !first.has_same_code(other))
             };
             // The instructor will be asked which of them to grade. Until then, the line applies to
             // none.
@@ -288,7 +284,7 @@ impl LatenessFinder<'_> {
         let is_other_file = |other: &Attempt| {
             other.upload_id != attempt.upload_id
                 && is_from_moodle(other)
-                && !attempt.has_same_code(other, self.lab)
+                && !attempt.has_same_code(other)
         };
         let time_record = journal.roster_times.get(&student.name);
         let has_other_file = time_record.is_some_and(RosterTimeRecord::has_attachments)

@@ -23,6 +23,7 @@ use crate::model::Index;
 use crate::model::lateness::{Lateness, LatenessFinding};
 use crate::model::lms;
 use crate::model::submission::Submission;
+use handin::Solution;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -77,6 +78,10 @@ impl StudentRecord {
     /// Returns the attempt whose test results are needed next.
     pub fn attempt_to_test(&self) -> Option<&Attempt> {
         self.untested.as_ref().or(self.graded_attempt())
+    }
+
+    pub fn solution_to_test(&self) -> Option<&Solution> {
+        self.attempt_to_test()?.solution()
     }
 
     /// Returns the attempt that the grade is based on.
@@ -239,16 +244,14 @@ impl LedgerBuilder<'_> {
                 attempt.select_folder(&folder.value);
             }
         }
-        let ChoiceOptions { lab, rule, .. } = self.options;
-        rule_out_uploads_without_solution(&mut attempts, lab);
+        rule_out_uploads_without_solution(&mut attempts);
         let override_line = self.apply_account_override(student, &mut attempts);
         let instructors_choice = find_instructors_choice(&mut attempts, override_line);
         let lateness_finder = LatenessFinder {
             data: self.data,
-            corrections: self.corrections,
+            extension: corrections.extension.as_ref(),
             days_late: self.list_days_late(student),
             student,
-            lab,
             stated: grade_book.and_then(|book| read_stated_lateness(book, student, policy)),
             instructors_choice,
         };
@@ -292,7 +295,7 @@ impl LedgerBuilder<'_> {
             attempts,
             graded_index: choice.graded,
             is_chosen_by_points: choice.is_by_points,
-            rule,
+            rule: self.options.rule,
             doubt: doubt.filter(|_| excused_by.is_none()),
             excused_by,
             corrections,
@@ -381,6 +384,7 @@ impl LedgerBuilder<'_> {
         Attempt {
             upload_id: id,
             submission: seen,
+            lab: self.data.lab,
             without_selection: None,
             snapshot_serials: self.data.snapshots.list_serials(id, self.data.submissions),
             lazy_contents: self.data.contents[id].clone(),

@@ -5,11 +5,10 @@ use crate::ledger::attempt::{Attempt, Decision};
 use crate::model::indexes_where;
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::model::submission::Contents;
-use grade::lab::Lab;
 
 /// Rules out each upload without a solution, unless the student has no other kind. The `attempts`
 /// must be sorted, newest first. The review of the grade asks about the unreadable ones.
-pub fn rule_out_uploads_without_solution(attempts: &mut [Attempt], lab: Lab) {
+pub fn rule_out_uploads_without_solution(attempts: &mut [Attempt]) {
     let mut empty = Vec::new();
     let mut has_other_kind = false;
     for index in indexes_where(attempts, Attempt::is_undecided) {
@@ -18,7 +17,7 @@ pub fn rule_out_uploads_without_solution(attempts: &mut [Attempt], lab: Lab) {
         if has_other_kind && attempt.submission.commit.is_some() {
             continue;
         }
-        if !attempt.contents(lab).is_rejected() {
+        if !attempt.contents().is_rejected() {
             has_other_kind = true;
         } else if attempt.verdict.is_none() {
             empty.push(index);
@@ -26,7 +25,7 @@ pub fn rule_out_uploads_without_solution(attempts: &mut [Attempt], lab: Lab) {
     }
     if has_other_kind {
         for index in empty {
-            attempts[index].decision = match attempts[index].contents(lab) {
+            attempts[index].decision = match attempts[index].contents() {
                 Contents::Unreadable(_) => Decision::Unreadable,
                 _ => Decision::NoSolution,
             };
@@ -37,9 +36,9 @@ pub fn rule_out_uploads_without_solution(attempts: &mut [Attempt], lab: Lab) {
 /// Returns the index of the upload that decides how late the solution in attempt `index` is.
 ///
 /// That is the first upload of this solution, unless the instructor set the days late of another.
-pub fn find_original(attempts: &[Attempt], index: usize, policy: &LatePolicy, lab: Lab) -> usize {
+pub fn find_original(attempts: &[Attempt], index: usize, policy: &LatePolicy) -> usize {
     let attempt = &attempts[index];
-    let is_copy = |other: &Attempt| other.is_undecided() && attempt.has_same_code(other, lab);
+    let is_copy = |other: &Attempt| other.is_undecided() && attempt.has_same_code(other);
     let corrected = attempts.iter().enumerate().filter_map(|(index, other)| {
         let line = other.corrected_days_late.as_ref()?.line;
         is_copy(other).then_some((line, index))
@@ -72,8 +71,8 @@ fn may_be_less_late(a: &Attempt, b: &Attempt) -> bool {
 }
 
 /// Returns whether the student had not uploaded the solution in `attempt` by run number `run`.
-pub fn is_new_since(attempts: &[Attempt], attempt: &Attempt, run: u32, lab: Lab) -> bool {
+pub fn is_new_since(attempts: &[Attempt], attempt: &Attempt, run: u32) -> bool {
     let was_seen = |one: &Attempt| one.submission.identity.first_run <= run;
-    let is_earlier_copy = |other: &Attempt| was_seen(other) && attempt.has_same_code(other, lab);
+    let is_earlier_copy = |other: &Attempt| was_seen(other) && attempt.has_same_code(other);
     !was_seen(attempt) && !attempts.iter().any(is_earlier_copy)
 }

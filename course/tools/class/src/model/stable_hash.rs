@@ -83,7 +83,7 @@ impl Write for StableHasher {
 
 /// Derives a class's first seed from all its solutions, so that machines that each grade a shard of
 /// the class agree on it. A student without a usable solution has `None`.
-pub fn derive_first_seed(solutions: &[Option<Solution>]) -> u64 {
+pub fn derive_first_seed(solutions: &[Option<&Solution>]) -> u64 {
     let mut hasher = StableHasher::new();
     hasher.add_number(solutions.len() as u64);
     for solution in solutions {
@@ -150,21 +150,20 @@ fn hash_dir(dir: &Path) -> io::Result<u64> {
 mod tests {
     use super::*;
 
-    fn solution_with_text(lab: Lab, text: &str) -> Option<Solution> {
-        let files = lab.files().iter().map(|file| (file, text.to_string()));
-        Some(Solution {
-            lab,
-            files: files.collect(),
-        })
+    fn solution_with_text(lab: Lab, text: &str) -> Solution {
+        let files = lab
+            .files()
+            .iter()
+            .map(|file| (file, text.to_string()))
+            .collect();
+        Solution { lab, files }
     }
 
     #[test]
     fn the_first_seed_is_pinned() {
-        let solutions = [
-            solution_with_text(Lab::Two, "// Zoë\n"),
-            None,
-            solution_with_text(Lab::Three, "fn f() {}\n"),
-        ];
+        let lab2 = solution_with_text(Lab::Two, "// Zoë\n");
+        let lab3 = solution_with_text(Lab::Three, "fn f() {}\n");
+        let solutions = [Some(&lab2), None, Some(&lab3)];
         assert_eq!(derive_first_seed(&solutions), 448_219);
     }
 }

@@ -18,7 +18,6 @@ use crate::results::report::{Report, ReportInput};
 use crate::results::score_export;
 use crate::tables::writer::rows_to_csv;
 use anyhow::Result;
-use handin::Solution;
 use jiff::ZonedDateTime;
 use std::collections::BTreeSet;
 
@@ -36,9 +35,7 @@ pub struct OutputWriter<'a> {
     pub scheme: &'a GradingScheme,
     /// The assignment's name, such as "Lab 3A".
     pub assignment: String,
-    /// The solution of each student's attempt to test.
-    pub solutions: &'a [Option<Solution>],
-    /// The results for each of the `solutions`, if the tests have run.
+    /// The results for each student's attempt to test, if the tests have run.
     pub test_results: Vec<Option<TestResults>>,
     /// For each student, a note if the solution resembles the provided Raft.
     pub resemblances: Vec<Option<String>>,
@@ -115,7 +112,6 @@ impl OutputWriter<'_> {
             corrections: self.corrections,
             grades: &grades,
             ledger: self.ledger,
-            solutions: self.solutions,
             releases: self.describe_releases(),
             scheme: self.scheme,
             import_instructions: self.describe_import_file(),

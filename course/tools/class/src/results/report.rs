@@ -4,7 +4,7 @@
 use crate::grading::failure_summary::{FailureCause, find_diagnosis};
 use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, HANDOUT_REQUEST, Status, round};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
-use crate::ledger::records::Ledger;
+use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::view::to_terminal_lines;
 use crate::model::lateness::Lateness;
 use crate::results::folder::feedback_file_name;
@@ -29,7 +29,7 @@ const HISTOGRAM_BUCKET_COUNT: usize = 10;
 
 const PAGE_TEMPLATE: &str = include_str!("report.html");
 
-/// The data for a report. `grades` and `solutions` have one entry for each record in the ledger.
+/// The data for a report. `grades` has one entry for each record in the ledger.
 pub struct ReportInput<'a> {
     pub title: &'a str,
     /// The text of the open questions.
@@ -37,7 +37,6 @@ pub struct ReportInput<'a> {
     pub corrections: &'a CorrectionsTable,
     pub grades: &'a [Grade],
     pub ledger: &'a Ledger,
-    pub solutions: &'a [Option<Solution>],
     /// The names of the releases that made the test results.
     pub releases: String,
     pub scheme: &'a GradingScheme,
@@ -104,7 +103,7 @@ impl Report {
             common_failures(grades),
             grade_table(grades, scheme),
             missing_submissions(input)?,
-            identical_submissions(ledger, input.solutions),
+            identical_submissions(ledger),
         ];
         sections.retain(|section| !section.rows.is_empty() || !section.lines.is_empty());
         Ok(Report {
@@ -486,27 +485,19 @@ fn offer_zeros(input: &ReportInput<'_>) -> Result<Vec<String>> {
 
 /// Lists the students who have the same code in different submissions. A group's members share one
 /// submission, so they are listed only if another submission has their code.
-fn identical_submissions(ledger: &Ledger, solutions: &[Option<Solution>]) -> Section {
-    let mut students_by_solution: HashMap<&Solution, Vec<usize>> = HashMap::new();
-    for (student, solution) in solutions.iter().enumerate() {
-        if let Some(solution) = solution {
-            let students = students_by_solution.entry(solution).or_default();
-            students.push(student);
+fn identical_submissions(ledger: &Ledger) -> Section {
+    let mut by_solution: HashMap<&Solution, Vec<&StudentRecord>> = HashMap::new();
+    for record in &ledger.records {
+        if let Some(solution) = record.solution_to_test() {
+            by_solution.entry(solution).or_default().push(record);
         }
     }
-    let submission_id = |student: usize| {
-        ledger.records[student]
-            .graded_attempt()
-            .map(|one| one.upload_id)
-    };
-    let mut sets: Vec<Vec<usize>> = students_by_solution.into_values().collect();
-    sets.retain(|set| {
-        set.iter()
-            .any(|&s| submission_id(s) != submission_id(set[0]))
-    });
-    sets.sort();
+    let upload_id = |record: &StudentRecord| record.graded_attempt().map(|one| one.upload_id);
+    let mut sets = Vec::from_iter(by_solution.into_values());
+    sets.retain(|set| set.iter().any(|one| upload_id(one) != upload_id(set[0])));
+    sets.sort_by_key(|set| set[0].student);
     let rows = sets.iter().map(|set| {
-        let names: Vec<&str> = set.iter().map(|&s| &*ledger.records[s].name).collect();
+        let names: Vec<&str> = set.iter().map(|record| record.name.as_str()).collect();
         vec![Cell::CountWithBar(set.len()), Cell::Text(names.join("; "))]
     });
     Section {

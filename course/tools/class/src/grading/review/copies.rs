@@ -19,7 +19,7 @@ impl GradeReview<'_> {
         let graded = self.record.graded_attempt().into_iter();
         for attempt in graded.chain(self.list_eligible_attempts()) {
             if self.could_beat(attempt, self.unadjusted_points())
-                && !attempt.other_copies(self.lab).is_empty()
+                && !attempt.other_copies().is_empty()
                 && !self.has_instructor_chosen_copy(attempt)
             {
                 self.check_copies_in(attempt)?;
@@ -29,7 +29,7 @@ impl GradeReview<'_> {
     }
 
     fn check_copies_in(&self, attempt: &Attempt) -> Result<(), Obstacle> {
-        let others = attempt.other_copies(self.lab);
+        let others = attempt.other_copies();
         let mut readings = Vec::new();
         let fact = if others.len() > MAX_TESTED_COPIES {
             for copy in others {
@@ -75,7 +75,7 @@ impl GradeReview<'_> {
             if graded.upload_id != attempt.upload_id {
                 return Reading::choosing(graded);
             }
-            if let Some(location) = graded.solution_location(self.lab) {
+            if let Some(location) = graded.solution_location() {
                 return choosing_copy(graded, location);
             }
         }
@@ -89,7 +89,7 @@ impl GradeReview<'_> {
         let mut last_seen_run = corrections.folder.as_ref().map(|one| one.last_seen_run());
         // A rejected upload has no location to name, so the instructor confirms its points instead.
         let graded = self.record.graded_attempt();
-        if graded.is_none_or(|graded| graded.solution_location(self.lab).is_none())
+        if graded.is_none_or(|graded| graded.solution_location().is_none())
             && let Some(confirmed) = &corrections.confirmed
             && confirmed.value == self.points
         {
@@ -97,7 +97,7 @@ impl GradeReview<'_> {
         }
         self.record.attempts.iter().any(|seen| {
             Some(seen.submission.identity.first_run) <= last_seen_run
-                && seen.has_same_copies(attempt, self.lab)
+                && seen.has_same_copies(attempt)
         })
     }
 }

@@ -145,7 +145,7 @@ impl GradeReview<'_> {
             described.filter(|one| one.decision != Decision::Counts && attempts.len() > 1);
         let results = match other_copy.or(other_upload) {
             Some(other) => {
-                let solution = other.solution(self.lab);
+                let solution = other.solution();
                 solution.and_then(|one| self.stored.read(one)?.scores)
             }
             None => self.grade.test_results.clone(),

@@ -43,7 +43,7 @@ impl GradeReview<'_> {
     fn find_missing_folder(&self, graded: &Attempt) -> Option<String> {
         let rule = &graded.submission.workspace_rule;
         let named = rule.folder.as_ref()?;
-        let folder = graded.contents(self.lab).graded_folder()?;
+        let folder = graded.contents().graded_folder()?;
         rule.is_outside_named_folder(folder.as_ref())
             .then(|| format!("no workspace is in {named:?}, so {folder:?} was graded"))
     }

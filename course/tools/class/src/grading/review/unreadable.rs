@@ -13,7 +13,7 @@ impl GradeReview<'_> {
         };
         for other in &self.record.attempts {
             if self.would_replace(other, graded)
-                && let Contents::Unreadable(rejection) = other.contents(self.lab)
+                && let Contents::Unreadable(rejection) = other.contents()
             {
                 let fact = format!(
                     "{} is newer than {}, but cannot be read. {}",

@@ -15,7 +15,7 @@ impl GradeReview<'_> {
         let mut best = None;
         let mut best_points = self.unadjusted_points();
         for other in self.list_rivals() {
-            if !self.could_beat(other, best_points) || !other.has_solution(self.lab) {
+            if !self.could_beat(other, best_points) || !other.has_solution() {
                 continue;
             }
             let Some(test_points) = self.find_test_points(other) else {
@@ -73,7 +73,7 @@ impl GradeReview<'_> {
         let mut rivals = self.list_eligible_attempts();
         if let Some(graded) = self.record.graded_attempt() {
             rivals.retain(|other| {
-                !other.has_same_code(graded, self.lab) && self.find_original(other).is_none()
+                !other.has_same_code(graded) && self.find_original(other).is_none()
             });
         }
         rivals
@@ -93,19 +93,19 @@ impl GradeReview<'_> {
         for attempt in attempts {
             // A complete copy is tested or asked about.
             let is_in_copy = |name: &String| {
-                let mut copies = attempt.copies(self.lab).iter();
+                let mut copies = attempt.copies().iter();
                 copies.any(|copy| copy.file_names.contains(name))
             };
-            let unused = attempt.unused_code(self.lab).iter();
+            let unused = attempt.unused_code().iter();
             names.extend(unused.filter(|name| !is_in_copy(name)).cloned());
         }
-        (!names.is_empty() && graded.has_solution(self.lab))
+        (!names.is_empty() && graded.has_solution())
             .then(|| format!("some code was not tested ({})", abbreviate_names(&names)))
     }
 
     /// Returns a note about a missing upload that could earn more.
     pub(super) fn find_missing_upload(&self) -> Option<String> {
-        let is_unknown = |other: &&Attempt| *other.contents(self.lab) == Contents::Unknown;
+        let is_unknown = |other: &&Attempt| *other.contents() == Contents::Unknown;
         let missing = self.list_rivals().into_iter().find(is_unknown)?;
         Some(format!("{} is missing, and could earn more", missing.file))
     }
@@ -182,7 +182,7 @@ impl GradeReview<'_> {
     }
 
     pub(super) fn find_test_points(&self, attempt: &Attempt) -> Option<f64> {
-        let results = self.stored.read(attempt.solution(self.lab)?)?;
+        let results = self.stored.read(attempt.solution()?)?;
         Some(results.scores?.total_points())
     }
 
@@ -202,7 +202,7 @@ impl GradeReview<'_> {
                 (None, None) => attempt.is_newer_than(one),
                 (theirs, own) => theirs > own,
             };
-            takes_precedence && !is_withdrawn(one) && one.has_same_code(attempt, self.lab)
+            takes_precedence && !is_withdrawn(one) && one.has_same_code(attempt)
         })
     }
 
@@ -232,7 +232,7 @@ impl GradeReview<'_> {
         let is_later_solution_in_time = |newer: &Attempt| {
             !is_late(newer)
                 && self.replaces(newer, graded)
-                && !newer.has_same_code(graded, self.lab)
+                && !newer.has_same_code(graded)
                 && !self.find_original(newer).is_some_and(is_late)
         };
         !is_late(graded)
@@ -252,13 +252,12 @@ impl GradeReview<'_> {
     }
 
     fn may_have_code(&self, attempt: &Attempt) -> bool {
-        !attempt.contents(self.lab).is_rejected() || !attempt.unused_code(self.lab).is_empty()
+        !attempt.contents().is_rejected() || !attempt.unused_code().is_empty()
     }
 
     /// Returns whether `older` is on another branch, and `newer` has a solution from before it.
     fn only_repeats_code_before_branch(&self, newer: &Attempt, older: &Attempt) -> bool {
-        let is_original =
-            |one: &Attempt| older.is_newer_than(one) && one.has_same_code(newer, self.lab);
+        let is_original = |one: &Attempt| older.is_newer_than(one) && one.has_same_code(newer);
         older.decision == Decision::OtherBranch && self.record.attempts.iter().any(is_original)
     }
 }
