@@ -18,7 +18,7 @@ use crate::import::matching::Class;
 use crate::import::roster::Roster;
 use crate::intake::{CollectedUploads, IntakeOptions};
 use crate::ledger::attempt::Decision;
-use crate::ledger::attempt_rule::{AttemptRule, TestPoints, TestSummary};
+use crate::ledger::attempt_rule::{AttemptRule, TestSummary};
 use crate::ledger::choice::ChoiceOptions;
 use crate::ledger::corrections::{ClassData, CorrectionSemantics, Corrections};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable, NewLine};
@@ -209,7 +209,7 @@ impl ClassRun<'_> {
         stored: Option<&StoredTestResults>,
         journal: &mut Journal,
     ) -> Result<Ledger> {
-        let find_points =
+        let find_results =
             |solution: &Solution| Some(TestSummary::new(&stored?.read(solution)?.scores?));
         let earlier_policies = self.list_earlier_policies(journal);
         let resolve = |semantics| Corrections::resolve(table, self.data, journal, semantics);
@@ -223,10 +223,8 @@ impl ClassRun<'_> {
             };
             let options = ChoiceOptions {
                 rule: self.configuration.settings.attempt,
-                points: TestPoints {
-                    max: self.scheme.points_with_extra_credit,
-                    find: &find_points,
-                },
+                max_points: self.scheme.points_with_extra_credit,
+                find_results: &find_results,
                 earlier_choices,
             };
             Ledger::build(students, &data, corrections, options, journal)

@@ -1,11 +1,8 @@
-//! The instructor's rule for which of a student's attempts counts, and the comparison of attempts
-//! by their points.
+//! The instructor's rule for which of a student's attempts counts, and the test results that
+//! the rule depends on.
 
-use crate::ledger::attempt::Attempt;
-use crate::model::lateness::{LatePolicy, Lateness};
 use clap::ValueEnum;
 use grade::{GradingResult, TestScore, is_handed_out_code};
-use handin::Solution;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -54,72 +51,6 @@ impl TestSummary {
                 .is_some_and(|reason| !is_handed_out_code(reason)),
             passes_first_test: result.build.is_none() && result.tests.first().is_some_and(passes),
         }
-    }
-}
-
-/// What the stored test results say about solutions.
-#[derive(Clone, Copy)]
-pub struct TestPoints<'a> {
-    /// The most points that the tests can give.
-    pub max: f64,
-    /// Returns the results of a solution, or `None` if it has not been tested.
-    pub find: &'a dyn Fn(&Solution) -> Option<TestSummary>,
-}
-
-/// Compares one student's attempts by their points after the late penalty. If it is unknown how
-/// late an attempt is, the attempt is assumed to be on time.
-pub struct Comparison<'a> {
-    pub attempts: &'a [Attempt],
-    pub points: TestPoints<'a>,
-    pub policy: &'a LatePolicy,
-}
-
-impl Comparison<'_> {
-    /// Returns the points of the attempt at `index`, or `None` if it has not been tested.
-    pub fn points(&self, index: usize) -> Option<f64> {
-        Some(self.results(index)?.points * self.kept_fraction(index))
-    }
-
-    pub fn results(&self, index: usize) -> Option<TestSummary> {
-        (self.points.find)(self.attempts[index].solution()?)
-    }
-
-    /// Returns whether the attempt at `index` would earn more than `points` if it passed all tests.
-    pub fn could_beat(&self, index: usize, points: f64) -> bool {
-        is_more(self.points.max * self.kept_fraction(index), points)
-    }
-
-    /// Returns the tested candidate with the most points, and those points. In a tie, the oldest
-    /// one with a known lateness wins, so a new upload that is no better changes nothing.
-    pub fn find_best(&self, candidates: &[usize]) -> Option<(usize, f64)> {
-        let is_certain =
-            |i: usize| matches!(self.attempts[i].late_finding.lateness, Lateness::Days(_));
-        let mut best: Option<(usize, f64)> = None;
-        // The attempts are sorted newest first.
-        for &index in candidates {
-            let Some(points) = self.points(index) else {
-                continue;
-            };
-            let wins = best.is_none_or(|(other, other_points)| {
-                let wins_tie = is_certain(index) || !is_certain(other);
-                is_more(points, other_points) || wins_tie && !is_more(other_points, points)
-            });
-            if wins {
-                best = Some((index, points));
-            }
-        }
-        best
-    }
-
-    /// Returns the newest of the `candidates` whose solution has not been tested.
-    pub fn find_untested(&self, candidates: &[usize]) -> Option<usize> {
-        let is_untested = |&i: &usize| self.attempts[i].has_solution() && self.points(i).is_none();
-        candidates.iter().copied().find(is_untested)
-    }
-
-    fn kept_fraction(&self, index: usize) -> f64 {
-        let lateness = self.attempts[index].late_finding.lateness;
-        self.policy.kept_fraction(lateness)
     }
 }
 

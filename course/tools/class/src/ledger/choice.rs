@@ -1,7 +1,7 @@
 //! Chooses which of a student's uploads is graded. No other code makes that choice.
 
 use crate::ledger::attempt::{Attempt, Decision, find_newest};
-use crate::ledger::attempt_rule::{AttemptRule, Comparison, TestPoints};
+use crate::ledger::attempt_rule::{AttemptRule, TestSummary, is_more};
 use crate::ledger::corrections::describe_correction_line;
 use crate::ledger::doubt::Doubt;
 use crate::ledger::repeats::{find_original, is_new_since};
@@ -9,13 +9,17 @@ use crate::model::indexes_where;
 use crate::model::lateness::{LatePolicy, Lateness};
 use crate::model::lms;
 use crate::model::submission::Contents;
+use handin::Solution;
 
 /// How to choose among a student's attempts.
 #[derive(Clone, Copy)]
 pub struct ChoiceOptions<'a> {
     /// Which attempt counts, or `None` if the instructor has not said.
     pub rule: Option<AttemptRule>,
-    pub points: TestPoints<'a>,
+    /// The most points that the tests can give.
+    pub max_points: f64,
+    /// Returns the stored results of a solution, or `None` if it has not been tested.
+    pub find_results: &'a dyn Fn(&Solution) -> Option<TestSummary>,
     /// The uploads that would count if the class had not been given more time.
     pub earlier_choices: &'a [usize],
 }
@@ -23,6 +27,7 @@ pub struct ChoiceOptions<'a> {
 /// Chooses which of one student's uploads is graded.
 pub struct UploadChooser<'a> {
     pub student: &'a str,
+    pub attempts: &'a mut [Attempt],
     pub policy: &'a LatePolicy,
     pub options: ChoiceOptions<'a>,
     /// The index of the attempt that the instructor chose to grade, if any.
@@ -55,23 +60,23 @@ impl UploadChooser<'_> {
     /// # Errors
     ///
     /// Returns a doubt if it is unclear which attempt to grade.
-    pub fn choose(&self, attempts: &mut [Attempt]) -> Result<Choice, Doubt> {
+    pub fn choose(&mut self) -> Result<Choice, Doubt> {
         let choice = match self.instructors_choice {
             Some(index) => {
-                self.check_instructors_choice(attempts, index)?;
+                self.check_instructors_choice(index)?;
                 Choice::settled(index)
             }
-            None => self.apply_rule(attempts)?,
+            None => self.apply_rule()?,
         };
         #[cfg(test)]
-        let choice = sabotage::apply(choice, attempts);
-        for index in indexes_where(attempts, Attempt::is_undecided) {
-            let attempt = &attempts[index];
+        let choice = sabotage::apply(choice, self.attempts);
+        for index in indexes_where(self.attempts, Attempt::is_undecided) {
+            let attempt = &self.attempts[index];
             let is_repeat_of = |graded: usize| {
-                let graded = &attempts[graded];
+                let graded = &self.attempts[graded];
                 attempt.is_newer_than(graded) && attempt.has_same_code(graded)
             };
-            attempts[index].decision = if self.is_too_late(attempt) {
+            self.attempts[index].decision = if self.is_too_late(index) {
                 Decision::TooLate
             } else if Some(index) == choice.graded {
                 Decision::Counts
@@ -86,34 +91,37 @@ impl UploadChooser<'_> {
         Ok(choice)
     }
 
-    /// Returns a doubt if late penalties apply and it is not known how many days late `attempt` is.
-    pub fn check_penalty_is_known(&self, attempt: &Attempt) -> Result<(), Doubt> {
+    /// Returns a doubt if late penalties apply and the days late of attempt `index` are unknown.
+    pub fn check_penalty_is_known(&self, index: usize) -> Result<(), Doubt> {
         if !self.policy.has_late_penalty {
             return Ok(());
         }
-        self.check_lateness_is_known(attempt)
+        self.check_lateness_is_known(index)
     }
 
-    fn check_lateness_is_known(&self, attempt: &Attempt) -> Result<(), Doubt> {
+    fn check_lateness_is_known(&self, index: usize) -> Result<(), Doubt> {
+        let attempt = &self.attempts[index];
         match attempt.late_finding.lateness {
             Lateness::Days(_) => Ok(()),
             _ => Err(Doubt::about_lateness(self.student, attempt, self.policy)),
         }
     }
 
-    fn is_too_late(&self, attempt: &Attempt) -> bool {
-        self.policy.is_too_late(attempt.late_finding.lateness)
+    fn is_too_late(&self, index: usize) -> bool {
+        self.policy
+            .is_too_late(self.attempts[index].late_finding.lateness)
     }
 
-    fn find_original(&self, attempts: &[Attempt], index: usize) -> usize {
-        find_original(attempts, index, self.policy)
+    fn find_original(&self, index: usize) -> usize {
+        find_original(self.attempts, index, self.policy)
     }
 
     /// Returns whether the late policy accepts both the attempt at `index` and the upload that it
     /// repeats, if any.
-    fn is_accepted(&self, attempts: &[Attempt], index: usize) -> bool {
-        let original = self.find_original(attempts, index);
-        !self.is_too_late(&attempts[index]) && !self.is_too_late(&attempts[original])
+    fn is_accepted(&self, index: usize) -> bool {
+        // This reads the solution of a late commit, which makes the results folder keep it.
+        let original = self.find_original(index);
+        !self.is_too_late(index) && !self.is_too_late(original)
     }
 
     /// Checks the instructor's choice of the attempt at `index`, and returns a doubt if the
@@ -121,68 +129,64 @@ impl UploadChooser<'_> {
     ///
     /// That is the case if a new upload has appeared since the choice, or if the chosen upload is
     /// missing or may be another student's.
-    fn check_instructors_choice(&self, attempts: &[Attempt], index: usize) -> Result<(), Doubt> {
-        let chosen = &attempts[index];
+    fn check_instructors_choice(&self, index: usize) -> Result<(), Doubt> {
+        let chosen = &self.attempts[index];
         let Some(verdict) = &chosen.verdict else {
             return Ok(());
         };
         let line = describe_correction_line(verdict.line);
-        let mut rivals = indexes_where(attempts, |other| {
+        let mut rivals = indexes_where(self.attempts, |other| {
             let is_available =
                 other.is_undecided() || other.decision == Decision::OtherAccountAssigned;
             other.upload_id != chosen.upload_id && is_available
         });
-        rivals.retain(|&rival| self.is_accepted(attempts, rival));
+        rivals.retain(|&rival| self.is_accepted(rival));
         let is_new = |&rival: &usize| {
-            let other = &attempts[rival];
+            let other = &self.attempts[rival];
             let is_assigned_later = other.assigned_on_line > Some(verdict.line)
                 && other.submission.account != chosen.submission.account;
             let seen_run = verdict.file.written_after_run;
-            is_assigned_later || is_new_since(attempts, other, seen_run)
+            is_assigned_later || is_new_since(self.attempts, other, seen_run)
         };
         if let Some(rival) = rivals.into_iter().find(is_new) {
-            let new = &attempts[self.find_original(attempts, rival)];
+            let new = &self.attempts[self.find_original(rival)];
             let fact = format!("{line} chose {}, but {} is new", chosen.file, new.file);
             return Err(Doubt::about_which_counts(fact, [chosen, new]));
         }
-        self.check_is_available(attempts, index)?;
+        self.check_is_available(index)?;
         check_author_is_known(chosen)?;
         Ok(())
     }
 
     /// Chooses among the uploads that the late policy accepts.
-    fn apply_rule(&self, attempts: &[Attempt]) -> Result<Choice, Doubt> {
-        let open = indexes_where(attempts, Attempt::is_undecided);
-        self.check_ownership(attempts, &open)?;
+    fn apply_rule(&self) -> Result<Choice, Doubt> {
+        let open = indexes_where(self.attempts, Attempt::is_undecided);
+        self.check_ownership(&open)?;
         let mut accepted = open.clone();
-        accepted.retain(|&index| self.is_accepted(attempts, index));
+        accepted.retain(|&index| self.is_accepted(index));
         if accepted.is_empty() {
-            return self.choose_for_feedback(attempts, &open);
+            return self.choose_for_feedback(&open);
         }
 
         let mut on_time = accepted.clone();
         on_time.retain(|&index| {
-            let original = self.find_original(attempts, index);
-            let is_late = |i: usize| attempts[i].late_finding.lateness.is_late();
+            let original = self.find_original(index);
+            let is_late = |i: usize| self.attempts[i].late_finding.lateness.is_late();
             !is_late(index) && !is_late(original)
         });
         let choice = match self.options.rule {
             // Without a rule, the review of the grade asks if an earlier attempt earns more.
-            None | Some(AttemptRule::Latest) => {
-                Choice::settled(self.find_latest(attempts, &accepted)?)
-            }
+            None | Some(AttemptRule::Latest) => Choice::settled(self.find_latest(&accepted)?),
             Some(AttemptRule::OnTime) if !on_time.is_empty() => {
-                self.choose_on_time(attempts, &accepted, &on_time)?
+                self.choose_on_time(&accepted, &on_time)?
             }
-            Some(AttemptRule::OnTime | AttemptRule::Best) => {
-                self.choose_best(attempts, &accepted)?
-            }
+            Some(AttemptRule::OnTime | AttemptRule::Best) => self.choose_best(&accepted)?,
         };
-        let choice = self.keep_better_earlier_choice(attempts, &accepted, choice)?;
+        let choice = self.keep_better_earlier_choice(&accepted, choice)?;
         if let (Some(index), None) = (choice.graded, choice.untested)
-            && attempts[index].is_unsubmitted
+            && self.attempts[index].is_unsubmitted
         {
-            let draft = &attempts[index];
+            let draft = &self.attempts[index];
             let fact = format!(
                 "{} is not submitted in Moodle, but only a draft",
                 draft.file
@@ -194,43 +198,41 @@ impl UploadChooser<'_> {
 
     /// Chooses the last of the uploads that are `on_time`. If that is not yet an attempt at this
     /// part, chooses the best upload instead.
-    fn choose_on_time(
-        &self,
-        attempts: &[Attempt],
-        accepted: &[usize],
-        on_time: &[usize],
-    ) -> Result<Choice, Doubt> {
-        let last = self.find_latest(attempts, on_time)?;
+    fn choose_on_time(&self, accepted: &[usize], on_time: &[usize]) -> Result<Choice, Doubt> {
+        let last = self.find_latest(on_time)?;
         if accepted.len() > 1 {
-            self.check_lateness_is_known(&attempts[last])?;
+            self.check_lateness_is_known(last)?;
         }
         let mut rivals = accepted.to_vec();
         // Uploads that no run has seen are left to the review of the grade.
         rivals.retain(|&index| {
-            index == last || attempts[index].submission.identity.fingerprint.is_some()
+            index == last
+                || self.attempts[index]
+                    .submission
+                    .identity
+                    .fingerprint
+                    .is_some()
         });
         if rivals.len() == 1 {
             return Ok(Choice::settled(last));
         }
-        let comparison = self.compare(attempts);
-        if let Some(untested) = comparison.find_untested(&[last]) {
+        if let Some(untested) = self.find_untested(&[last]) {
             return Ok(Choice {
                 untested: Some(untested),
                 ..Choice::settled(last)
             });
         }
-        match comparison.results(last) {
+        match self.results(last) {
             Some(results) if results.passes_first_test || results.is_broken => {
                 Ok(Choice::settled(last))
             }
-            _ => self.choose_best(attempts, &rivals),
+            _ => self.choose_best(&rivals),
         }
     }
 
     /// Returns `choice`, unless an upload that counted before the class got more time earns more.
     fn keep_better_earlier_choice(
         &self,
-        attempts: &[Attempt],
         accepted: &[usize],
         choice: Choice,
     ) -> Result<Choice, Doubt> {
@@ -239,9 +241,9 @@ impl UploadChooser<'_> {
         };
         let mut rivals = vec![graded];
         for &index in accepted {
-            let upload_id = attempts[index].upload_id;
+            let upload_id = self.attempts[index].upload_id;
             if self.options.earlier_choices.contains(&upload_id) {
-                rivals.push(self.find_original(attempts, index));
+                rivals.push(self.find_original(index));
             }
         }
         rivals.sort();
@@ -249,46 +251,45 @@ impl UploadChooser<'_> {
         if rivals.len() == 1 {
             return Ok(choice);
         }
-        self.choose_best(attempts, &rivals)
+        self.choose_best(&rivals)
     }
 
     /// Chooses among `open` uploads that are all too late. The student earns nothing, but still
     /// gets feedback on the newest one.
-    fn choose_for_feedback(&self, attempts: &[Attempt], open: &[usize]) -> Result<Choice, Doubt> {
-        let is_available = |&&index: &&usize| self.check_is_available(attempts, index).is_ok();
+    fn choose_for_feedback(&self, open: &[usize]) -> Result<Choice, Doubt> {
+        let is_available = |&&index: &&usize| self.check_is_available(index).is_ok();
         let Some(&index) = open.iter().find(is_available).or(open.first()) else {
             return Ok(Choice::default());
         };
-        self.check_is_available(attempts, index)?;
-        Ok(Choice::settled(self.find_original(attempts, index)))
+        self.check_is_available(index)?;
+        Ok(Choice::settled(self.find_original(index)))
     }
 
     /// Returns the first upload of the newest solution among the `candidates`.
-    fn find_latest(&self, attempts: &[Attempt], candidates: &[usize]) -> Result<usize, Doubt> {
+    fn find_latest(&self, candidates: &[usize]) -> Result<usize, Doubt> {
         let mut originals = Vec::new();
-        for index in find_newest(attempts, candidates) {
-            self.check_is_available(attempts, index)?;
-            let original = self.find_original(attempts, index);
+        for index in find_newest(self.attempts, candidates) {
+            self.check_is_available(index)?;
+            let original = self.find_original(index);
             if !originals.contains(&original) {
                 originals.push(original);
             }
         }
-        self.break_tie(attempts, &originals)
+        self.break_tie(&originals)
     }
 
     /// Chooses the attempt with the most points. Only attempts that could win have to be tested.
-    fn choose_best(&self, attempts: &[Attempt], accepted: &[usize]) -> Result<Choice, Doubt> {
+    fn choose_best(&self, accepted: &[usize]) -> Result<Choice, Doubt> {
         if let [only] = accepted[..] {
-            self.check_is_available(attempts, only)?;
+            self.check_is_available(only)?;
             return Ok(Choice::settled(only));
         }
-        let comparison = self.compare(attempts);
         let mut rivals = accepted.to_vec();
-        rivals.retain(|&index| self.find_original(attempts, index) == index);
-        let best = comparison.find_best(&rivals);
-        rivals.retain(|&i| best.is_none_or(|(_, points)| comparison.could_beat(i, points)));
+        rivals.retain(|&index| self.find_original(index) == index);
+        let best = self.find_best(&rivals);
+        rivals.retain(|&i| best.is_none_or(|(_, points)| self.could_beat(i, points)));
         let best = best.map(|(index, _)| index);
-        if let Some(untested) = comparison.find_untested(&rivals) {
+        if let Some(untested) = self.find_untested(&rivals) {
             return Ok(Choice {
                 graded: best.or(Some(untested)),
                 untested: Some(untested),
@@ -296,12 +297,12 @@ impl UploadChooser<'_> {
             });
         }
         // If such an upload is not missing, the grader will report why it cannot be read.
-        let is_unknown = |&i: &usize| *attempts[i].contents() == Contents::Unknown;
+        let is_unknown = |&i: &usize| *self.attempts[i].contents() == Contents::Unknown;
         let index = match rivals.into_iter().find(is_unknown).or(best) {
             Some(index) => index,
-            None => self.find_latest(attempts, accepted)?,
+            None => self.find_latest(accepted)?,
         };
-        self.check_is_available(attempts, index)?;
+        self.check_is_available(index)?;
         Ok(Choice {
             is_by_points: true,
             ..Choice::settled(index)
@@ -310,26 +311,66 @@ impl UploadChooser<'_> {
 
     /// Returns the version that Autolab's scores are about, if it is untested and does not count.
     /// Only its test results can show whether someone edited those scores.
-    pub fn find_untested_autolab_version(&self, attempts: &[Attempt]) -> Option<usize> {
+    pub fn find_untested_autolab_version(&self) -> Option<usize> {
         let is_described =
             |one: &Attempt| *one.submission.system == lms::AUTOLAB && one.submission.time.is_some();
-        let index = attempts.iter().position(is_described)?;
-        let untested = self.compare(attempts).find_untested(&[index]);
-        untested.filter(|_| attempts[index].decision != Decision::Counts)
+        let index = self.attempts.iter().position(is_described)?;
+        let untested = self.find_untested(&[index]);
+        untested.filter(|_| self.attempts[index].decision != Decision::Counts)
     }
 
-    fn compare<'s>(&'s self, attempts: &'s [Attempt]) -> Comparison<'s> {
-        Comparison {
-            attempts,
-            points: self.options.points,
-            policy: self.policy,
+    /// Returns the points of the attempt at `index` after the late penalty, or `None` if it has not
+    /// been tested. If it is unknown how late the attempt is, it is assumed to be on time.
+    fn points(&self, index: usize) -> Option<f64> {
+        Some(self.results(index)?.points * self.kept_fraction(index))
+    }
+
+    fn results(&self, index: usize) -> Option<TestSummary> {
+        (self.options.find_results)(self.attempts[index].solution()?)
+    }
+
+    /// Returns whether the attempt at `index` would earn more than `points` if it passed all tests.
+    fn could_beat(&self, index: usize, points: f64) -> bool {
+        is_more(self.options.max_points * self.kept_fraction(index), points)
+    }
+
+    /// Returns the tested candidate with the most points, and those points. In a tie, the oldest
+    /// one with a known lateness wins, so a new upload that is no better changes nothing.
+    fn find_best(&self, candidates: &[usize]) -> Option<(usize, f64)> {
+        let is_certain =
+            |i: usize| matches!(self.attempts[i].late_finding.lateness, Lateness::Days(_));
+        let mut best: Option<(usize, f64)> = None;
+        // The attempts are sorted newest first.
+        for &index in candidates {
+            let Some(points) = self.points(index) else {
+                continue;
+            };
+            let wins = best.is_none_or(|(other, other_points)| {
+                let wins_tie = is_certain(index) || !is_certain(other);
+                is_more(points, other_points) || wins_tie && !is_more(other_points, points)
+            });
+            if wins {
+                best = Some((index, points));
+            }
         }
+        best
+    }
+
+    /// Returns the newest of the `candidates` whose solution has not been tested.
+    fn find_untested(&self, candidates: &[usize]) -> Option<usize> {
+        let is_untested = |&i: &usize| self.attempts[i].has_solution() && self.points(i).is_none();
+        candidates.iter().copied().find(is_untested)
+    }
+
+    fn kept_fraction(&self, index: usize) -> f64 {
+        let lateness = self.attempts[index].late_finding.lateness;
+        self.policy.kept_fraction(lateness)
     }
 
     /// Returns a doubt if the attempt at `index` is missing, unless the results folder has kept
     /// its solution, and it was chosen or another upload has replaced it.
-    fn check_is_available(&self, attempts: &[Attempt], index: usize) -> Result<(), Doubt> {
-        let attempt = &attempts[index];
+    fn check_is_available(&self, index: usize) -> Result<(), Doubt> {
+        let attempt = &self.attempts[index];
         let Some(cause) = &attempt.submission.missing_because else {
             return Ok(());
         };
@@ -338,7 +379,7 @@ impl UploadChooser<'_> {
         if !attempt.has_solution() {
             return Err(Doubt::about_missing_upload(attempt));
         }
-        if self.instructors_choice == Some(index) || attempts.iter().any(is_replacement) {
+        if self.instructors_choice == Some(index) || self.attempts.iter().any(is_replacement) {
             return Ok(());
         }
         let fact = format!(
@@ -349,9 +390,9 @@ impl UploadChooser<'_> {
     }
 
     /// Returns a doubt if one of the attempts at the indexes `open` may be another student's.
-    fn check_ownership(&self, attempts: &[Attempt], open: &[usize]) -> Result<(), Doubt> {
+    fn check_ownership(&self, open: &[usize]) -> Result<(), Doubt> {
         let mut unassigned = Vec::new();
-        for attempt in open.iter().map(|&index| &attempts[index]) {
+        for attempt in open.iter().map(|&index| &self.attempts[index]) {
             check_author_is_known(attempt)?;
             if !attempt.is_assigned_by_instructor() && !attempt.submission.is_missing() {
                 unassigned.push(attempt);
@@ -379,23 +420,27 @@ impl UploadChooser<'_> {
 
     /// Chooses one of the `tied` attempts, any of which could be the newest. Returns a doubt if
     /// they could get different grades.
-    fn break_tie(&self, attempts: &[Attempt], tied: &[usize]) -> Result<usize, Doubt> {
+    fn break_tie(&self, tied: &[usize]) -> Result<usize, Doubt> {
         let mut rivals = tied.to_vec();
         if rivals.len() > 1 {
             // An archive without a solution, such as one with logs, does not compete.
-            rivals.retain(|&index| attempts[index].has_solution());
+            rivals.retain(|&index| self.attempts[index].has_solution());
         }
         let [first, ref others @ ..] = rivals[..] else {
             return Ok(tied[0]);
         };
-        let attempt = &attempts[first];
+        let attempt = &self.attempts[first];
         let differs = |other: &&Attempt| !attempt.has_same_code(other);
-        match others.iter().map(|&index| &attempts[index]).find(differs) {
+        match others
+            .iter()
+            .map(|&index| &self.attempts[index])
+            .find(differs)
+        {
             Some(other) => {
                 let fact = format!("either {} or {} may be newer", attempt.file, other.file);
                 Err(Doubt::about_which_counts(
                     fact,
-                    rivals.iter().map(|&index| &attempts[index]),
+                    rivals.iter().map(|&index| &self.attempts[index]),
                 ))
             }
             None => Ok(first),

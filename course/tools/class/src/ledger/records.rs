@@ -263,23 +263,23 @@ impl LedgerBuilder<'_> {
         if excused_by.is_some() {
             options.rule = Some(AttemptRule::Latest);
         }
-        let chooser = UploadChooser {
+        let mut chooser = UploadChooser {
             student: &member.name,
+            attempts: &mut attempts,
             policy,
             options,
             instructors_choice,
         };
-        let (mut choice, mut doubt) = match chooser.choose(&mut attempts) {
+        let (mut choice, mut doubt) = match chooser.choose() {
             Ok(choice) => (choice, None),
             Err(doubt) => (Choice::default(), Some(doubt)),
         };
         if let (Some(index), None) = (choice.graded, choice.untested) {
-            let graded = &attempts[index];
-            if let Err(about_lateness) = chooser.check_penalty_is_known(graded) {
+            if let Err(about_lateness) = chooser.check_penalty_is_known(index) {
                 attempts[index].decision = Decision::Undecided;
                 doubt = Some(about_lateness);
             } else if excused_by.is_none() {
-                choice.untested = chooser.find_untested_autolab_version(&attempts);
+                choice.untested = chooser.find_untested_autolab_version();
             }
         }
         let mut record = StudentRecord {
