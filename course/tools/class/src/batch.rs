@@ -582,10 +582,8 @@ fn print_final_report(
             && grades.iter().any(|grade| grade.scaled_grade > Some(max));
         // A lower scale leaves room for points that are given by hand. A remembered one may predate
         // the grade book's maximum.
-        let leaves_room = arguments
-            .full_marks
-            .or(arguments.out_of)
-            .is_some_and(|scale| scale < max);
+        let typed_scale = arguments.settings.full_marks.or(arguments.settings.out_of);
+        let leaves_room = typed_scale.is_some_and(|scale| scale < max);
         ensure!(
             (run.scheme.suits_maximum(max) || leaves_room) && !is_rejected,
             "The grades do not fit the grade book. To scale them, pass --full-marks {max}. \

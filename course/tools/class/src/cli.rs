@@ -1,12 +1,10 @@
 //! The command line of `grade folder`.
 
 use crate::grader_args::GraderArgs;
-use crate::ledger::attempt_rule::AttemptRule;
-use crate::model::lateness::parse_deadline;
+use crate::settings::Settings;
+use anyhow::Result;
 use clap::Parser;
 use clap::builder::PossibleValuesParser;
-use grade::lab::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
-use jiff::tz::TimeZone;
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::LazyLock;
@@ -42,54 +40,13 @@ pub struct Arguments {
     /// this option grades any that are missing and writes the complete tables.
     #[arg(long, value_name = "K/N", value_parser = parse_shard)]
     pub share: Option<Shard>,
-    /// A table of the students' names, email addresses or IDs, such as a grade book from Canvas or
-    /// Moodle, or Autolab's grade export.
-    #[arg(long, value_name = "FILE")]
-    pub roster: Option<PathBuf>,
     /// Assign a submission to a student, or to `nobody`, by adding a line to corrections.csv. For a
     /// group, repeat the option for each member in one command. If the file is the student's
     /// already, it becomes the one that counts.
     #[arg(long, value_name = "FILE=STUDENT", allow_hyphen_values = true)]
     pub is: Vec<String>,
-    /// The roster's column for the grades. The start of its name is enough. Default: Moodle's grade
-    /// column, or a new column.
-    #[arg(long, value_name = "NAME")]
-    pub column: Option<String>,
-    /// Scale the grades so that full marks are worth this many points. Extra credit comes on top.
-    #[arg(long, value_name = "POINTS", conflicts_with = "out_of")]
-    #[arg(value_parser = grade::parse_positive_number)]
-    pub full_marks: Option<f64>,
-    /// Scale the grades so that all tests, including extra credit, are worth this many points.
-    #[arg(long, value_name = "POINTS", value_parser = grade::parse_positive_number)]
-    pub out_of: Option<f64>,
-    /// The deadline, such as "2026-12-01 23:59" or 2026-12-01. It lasts to the end of that minute
-    /// or day. Default: the course system decides which submissions are late.
-    #[arg(long, value_name = "TIME", value_parser = check_deadline)]
-    pub due: Option<String>,
-    /// The course's time zone, such as America/New_York. Default: this machine's time zone.
-    #[arg(long, value_name = "ZONE", value_parser = check_time_zone)]
-    pub time_zone: Option<String>,
-    /// Deduct points for each day late, and do not accept submissions after the last day.
-    #[arg(long)]
-    pub late_rule: bool,
-    #[arg(help = format!(
-        "The percentage to deduct for each day late. Implies --late-rule. \
-         Default: {LATE_PENALTY_PERCENT_PER_DAY}"
-    ))]
-    #[arg(long, value_name = "PERCENT", value_parser = grade::parse_percentage)]
-    pub late_percent: Option<f64>,
-    #[arg(help = format!(
-        "How many days late a submission may be. Implies --late-rule. Default: {MAX_LATE_DAYS}"
-    ))]
-    #[arg(long, value_name = "DAYS")]
-    pub late_days: Option<u32>,
-    /// Ignore this many minutes of every submission's lateness. Default: 0.
-    #[arg(long, value_name = "MINUTES")]
-    pub grace_minutes: Option<u16>,
-    /// Which of a student's attempts counts. Default: the latest, but the run asks if an earlier
-    /// one earns more.
-    #[arg(long, value_name = "RULE", value_enum)]
-    pub attempt: Option<AttemptRule>,
+    #[command(flatten)]
+    pub settings: Settings,
     /// Students had the minimal handout. This is the same as --minimal after `--`.
     #[arg(long)]
     pub minimal: bool,
@@ -106,31 +63,28 @@ pub struct Arguments {
 }
 
 impl Arguments {
+    /// Returns the remembered `settings`, overridden by this command line.
+    pub fn apply_to(&self, mut settings: Settings) -> Result<Settings> {
+        for name in &self.forget {
+            settings.forget(name);
+        }
+        let mut words = self.options.clone();
+        words.extend(self.minimal.then(|| "--minimal".into()));
+        words.extend(self.full_handout.then(|| "--full-handout".into()));
+        settings.grader.update(&GraderArgs::parse(&words)?);
+        settings.overridden_by(self.settings.clone())
+    }
+
     /// Returns whether `--forget` names this `setting`.
     pub fn forgets(&self, setting: &str) -> bool {
         self.forget.iter().any(|name| name == setting)
     }
 }
 
-/// The options before `--` that a results folder remembers.
-const SETTING_NAMES: [&str; 11] = [
-    "roster",
-    "column",
-    "full-marks",
-    "out-of",
-    "due",
-    "time-zone",
-    "late-rule",
-    "late-percent",
-    "late-days",
-    "grace-minutes",
-    "attempt",
-];
-
 fn setting_names() -> PossibleValuesParser {
     static GRADER_OPTION_NAMES: LazyLock<Vec<String>> = LazyLock::new(GraderArgs::names);
     let grader_options = GRADER_OPTION_NAMES.iter().map(String::as_str);
-    PossibleValuesParser::new(SETTING_NAMES.into_iter().chain(grader_options))
+    PossibleValuesParser::new(Settings::names().into_iter().chain(grader_options))
 }
 
 /// The part of the class that one machine grades.
@@ -160,16 +114,42 @@ fn parse_shard(text: &str) -> Result<Shard, &'static str> {
         .ok_or("expected a shard such as 3/10")
 }
 
-fn check_deadline(text: &str) -> Result<String, &'static str> {
-    match parse_deadline(text, &TimeZone::UTC) {
-        Some(_) => Ok(text.to_string()),
-        None => Err("expected a time such as \"2026-12-01 23:59\""),
-    }
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-fn check_time_zone(name: &str) -> Result<String, &'static str> {
-    match TimeZone::get(name) {
-        Ok(_) => Ok(name.to_string()),
-        Err(_) => Err("expected a time zone such as America/New_York"),
+    #[test]
+    fn forget_resets_only_the_named_setting_and_those_that_need_it() {
+        let all = Settings {
+            roster: Some("roster.csv".into()),
+            column: Some("Lab 3".to_string()),
+            full_marks: Some(50.0),
+            out_of: Some(10.0),
+            due: Some("2026-10-01 23:59".to_string()),
+            time_zone: Some("UTC".to_string()),
+            late_rule: true,
+            ..Settings::default()
+        };
+        let fields = |settings: &Settings| serde_json::to_value(settings).unwrap();
+        let cases: [(&[&str], &[&str]); 7] = [
+            (&["roster"], &["column", "full_marks", "out_of", "roster"]),
+            (&["column"], &["column"]),
+            (&["full-marks"], &["full_marks"]),
+            (&["out-of"], &["out_of"]),
+            (&["due", "time-zone"], &["due", "time_zone"]),
+            (&["late-rule"], &["late_rule"]),
+            (&["part"], &[]),
+        ];
+        for (names, expected) in cases {
+            let mut words = vec!["grade folder", "submissions", "--list"];
+            words.extend(names.iter().flat_map(|name| ["--forget", name]));
+            let arguments = Arguments::try_parse_from(words).unwrap();
+            let before = fields(&all);
+            let after = fields(&arguments.apply_to(all.clone()).unwrap());
+            let keys = before.as_object().unwrap().keys();
+            let mut changed: Vec<&String> = keys.filter(|key| before[key] != after[key]).collect();
+            changed.sort();
+            assert_eq!(changed, expected, "{names:?}");
+        }
     }
 }

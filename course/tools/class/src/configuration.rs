@@ -113,7 +113,7 @@ impl Configuration {
         {
             remembered.grader.forget("first-seed");
         }
-        let settings = remembered.with_arguments(arguments)?;
+        let settings = arguments.apply_to(remembered)?;
         if arguments.retest {
             setup.rubric = crate::course::rubric();
         }

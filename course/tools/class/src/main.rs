@@ -6,7 +6,7 @@
 //! 2. [`model`] describes an upload.
 //! 3. [`import`] finds every upload in a course system's export. It never chooses among them.
 //! 4. [`ledger`] records who made each upload, how late it is, and whether it counts.
-//! 5. [`grader_args`], [`cli`] and [`settings`] hold the instructor's options.
+//! 5. [`grader_args`], [`settings`] and [`cli`] hold the instructor's options.
 //! 6. [`grading`] runs the tests, stores their results, and computes and reviews the grades.
 //! 7. [`results`] writes the tables, the feedback and the report.
 //! 8. [`intake`], [`configuration`], [`rounds`] and [`batch`] connect the layers into a run.

@@ -1,7 +1,6 @@
 //! The settings before and after `--`. The results folder remembers each one until the instructor
 //! gives it another value or resets it.
 
-use crate::cli::Arguments;
 use crate::course::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use crate::grader_args::GraderArgs;
 use crate::ledger::attempt_rule::AttemptRule;
@@ -15,52 +14,82 @@ use std::path::{self, PathBuf};
 
 /// The command-line options that the results folder remembers, so that later runs need not repeat
 /// them.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Default, clap::Args, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Settings {
+    /// A table of the students' names, email addresses or IDs, such as a grade book from Canvas or
+    /// Moodle, or Autolab's grade export.
+    #[arg(long, value_name = "FILE")]
     pub roster: Option<PathBuf>,
+    /// The roster's column for the grades. The start of its name is enough. Default: Moodle's grade
+    /// column, or a new column.
+    #[arg(long, value_name = "NAME")]
     pub column: Option<String>,
+    /// Scale the grades so that full marks are worth this many points. Extra credit comes on top.
+    #[arg(long, value_name = "POINTS", conflicts_with = "out_of")]
+    #[arg(value_parser = grade::parse_positive_number)]
     pub full_marks: Option<f64>,
+    /// Scale the grades so that all tests, including extra credit, are worth this many points.
+    #[arg(long, value_name = "POINTS", value_parser = grade::parse_positive_number)]
     pub out_of: Option<f64>,
+    /// The deadline, such as "2026-12-01 23:59" or 2026-12-01. It lasts to the end of that minute
+    /// or day. Default: the course system decides which submissions are late.
+    #[arg(long, value_name = "TIME", value_parser = check_deadline)]
     pub due: Option<String>,
+    /// The course's time zone, such as America/New_York. Default: this machine's time zone.
+    #[arg(long, value_name = "ZONE", value_parser = check_time_zone)]
     pub time_zone: Option<String>,
+    /// Deduct points for each day late, and do not accept submissions after the last day.
+    #[arg(long)]
     pub late_rule: bool,
+    #[arg(help = format!(
+        "The percentage to deduct for each day late. Implies --late-rule. \
+         Default: {LATE_PENALTY_PERCENT_PER_DAY}"
+    ))]
+    #[arg(long, value_name = "PERCENT", value_parser = grade::parse_percentage)]
     pub late_percent: Option<f64>,
+    #[arg(help = format!(
+        "How many days late a submission may be. Implies --late-rule. Default: {MAX_LATE_DAYS}"
+    ))]
+    #[arg(long, value_name = "DAYS")]
     pub late_days: Option<u32>,
+    /// Ignore this many minutes of every submission's lateness. Default: 0.
+    #[arg(long, value_name = "MINUTES")]
     pub grace_minutes: Option<u16>,
+    /// Which of a student's attempts counts. Default: the latest, but the run asks if an earlier
+    /// one earns more.
+    #[arg(long, value_name = "RULE", value_enum)]
     pub attempt: Option<AttemptRule>,
     /// The options after `--`.
+    #[arg(skip)]
     pub grader: GraderArgs,
 }
 
 impl Settings {
-    /// Returns these settings, overridden by the options on the command line.
-    pub fn with_arguments(mut self, arguments: &Arguments) -> Result<Settings> {
-        for name in &arguments.forget {
-            self.forget(name);
-        }
-        let mut words = arguments.options.clone();
-        words.extend(arguments.minimal.then(|| "--minimal".into()));
-        words.extend(arguments.full_handout.then(|| "--full-handout".into()));
-        self.grader.update(&GraderArgs::parse(&words)?);
-        if let Some(roster) = &arguments.roster {
+    /// Returns the names of the options before `--`, without their dashes.
+    pub fn names() -> [&'static str; 11] {
+        let options = Settings::default().option_values();
+        options.map(|(option, _)| option.trim_start_matches('-'))
+    }
+
+    /// Returns these settings, with each option before `--` replaced if `new` sets it.
+    pub fn overridden_by(mut self, new: Settings) -> Result<Settings> {
+        if let Some(roster) = &new.roster {
             self.roster = Some(path::absolute(roster)?);
         }
         // There is only one scale, so either option replaces the other.
-        if arguments.full_marks.is_some() || arguments.out_of.is_some() {
-            self.full_marks = arguments.full_marks;
-            self.out_of = arguments.out_of;
+        if new.full_marks.is_some() || new.out_of.is_some() {
+            self.full_marks = new.full_marks;
+            self.out_of = new.out_of;
         }
-        self.column = arguments.column.clone().or(self.column);
-        self.due = arguments.due.clone().or(self.due);
-        self.time_zone = arguments.time_zone.clone().or(self.time_zone);
-        self.late_rule |= arguments.late_rule
-            || arguments.late_percent.is_some()
-            || arguments.late_days.is_some();
-        self.late_percent = arguments.late_percent.or(self.late_percent);
-        self.late_days = arguments.late_days.or(self.late_days);
-        self.grace_minutes = arguments.grace_minutes.or(self.grace_minutes);
-        self.attempt = arguments.attempt.or(self.attempt);
+        self.column = new.column.or(self.column);
+        self.due = new.due.or(self.due);
+        self.time_zone = new.time_zone.or(self.time_zone);
+        self.late_rule |= new.late_rule || new.late_percent.is_some() || new.late_days.is_some();
+        self.late_percent = new.late_percent.or(self.late_percent);
+        self.late_days = new.late_days.or(self.late_days);
+        self.grace_minutes = new.grace_minutes.or(self.grace_minutes);
+        self.attempt = new.attempt.or(self.attempt);
         // Pin a local zone, so that the deadline does not move with the machine.
         if self.due.is_some() && self.time_zone.is_none() {
             let zone = TimeZone::system();
@@ -75,7 +104,8 @@ impl Settings {
         Ok(self)
     }
 
-    fn forget(&mut self, name: &str) {
+    /// Resets the setting that `--forget` calls `name`.
+    pub fn forget(&mut self, name: &str) {
         match name {
             "roster" => {
                 self.roster = None;
@@ -177,43 +207,16 @@ impl Settings {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use clap::Parser;
+fn check_deadline(text: &str) -> Result<String, &'static str> {
+    match parse_deadline(text, &TimeZone::UTC) {
+        Some(_) => Ok(text.to_string()),
+        None => Err("expected a time such as \"2026-12-01 23:59\""),
+    }
+}
 
-    #[test]
-    fn forget_resets_only_the_named_setting_and_those_that_need_it() {
-        let all = Settings {
-            roster: Some("roster.csv".into()),
-            column: Some("Lab 3".to_string()),
-            full_marks: Some(50.0),
-            out_of: Some(10.0),
-            due: Some("2026-10-01 23:59".to_string()),
-            time_zone: Some("UTC".to_string()),
-            late_rule: true,
-            ..Settings::default()
-        };
-        let fields = |settings: &Settings| serde_json::to_value(settings).unwrap();
-        let cases: [(&[&str], &[&str]); 7] = [
-            (&["roster"], &["column", "full_marks", "out_of", "roster"]),
-            (&["column"], &["column"]),
-            (&["full-marks"], &["full_marks"]),
-            (&["out-of"], &["out_of"]),
-            (&["due", "time-zone"], &["due", "time_zone"]),
-            (&["late-rule"], &["late_rule"]),
-            (&["part"], &[]),
-        ];
-        for (names, expected) in cases {
-            let mut words = vec!["grade folder", "submissions", "--list"];
-            words.extend(names.iter().flat_map(|name| ["--forget", name]));
-            let arguments = Arguments::try_parse_from(words).unwrap();
-            let before = fields(&all);
-            let after = fields(&all.clone().with_arguments(&arguments).unwrap());
-            let keys = before.as_object().unwrap().keys();
-            let mut changed: Vec<&String> = keys.filter(|key| before[key] != after[key]).collect();
-            changed.sort();
-            assert_eq!(changed, expected, "{names:?}");
-        }
+fn check_time_zone(name: &str) -> Result<String, &'static str> {
+    match TimeZone::get(name) {
+        Ok(_) => Ok(name.to_string()),
+        Err(_) => Err("expected a time zone such as America/New_York"),
     }
 }
