@@ -13,10 +13,11 @@ use crate::grading::similarity::describe_resemblance;
 use crate::grading::test_runs::StoredTestResults;
 use crate::grading::workers::Grader;
 use crate::import::autolab_export::remove_submissions_created_by_import;
+use crate::import::discover::SearchOptions;
 use crate::import::grade_book::GradeBook;
 use crate::import::matching::Class;
 use crate::import::roster::Roster;
-use crate::intake::{CollectedUploads, IntakeOptions};
+use crate::intake::{CollectedUploads, collect_uploads};
 use crate::ledger::attempt::Decision;
 use crate::ledger::attempt_rule::{AttemptRule, TestSummary};
 use crate::ledger::choice::ChoiceOptions;
@@ -88,20 +89,21 @@ pub fn run(
 
     let lab = options.part.lab();
     let excluded = arguments.out.iter().chain(&settings.roster);
-    let intake = IntakeOptions {
+    let search = SearchOptions {
         folder,
         excluded: excluded.cloned().collect(),
         roster: roster.as_ref(),
         zone: &policy.zone,
         lab,
         workspace_rule: options.workspace_rule(),
-        legacy_ledger: results.as_ref().and_then(LegacyLedger::read),
+        known_systems: journal.system_names(),
     };
+    let legacy_ledger = results.as_ref().and_then(LegacyLedger::read);
     let CollectedUploads {
         class,
         mut found,
         roster_current_until_runs,
-    } = intake.collect(&mut journal)?;
+    } = collect_uploads(&search, legacy_ledger, &mut journal)?;
     if let Some(results) = &results {
         let names: Vec<&str> = class.members.iter().map(|one| one.name.as_str()).collect();
         results.check_no_user_files_are_replaced(folder, &names)?;

@@ -46,27 +46,33 @@ pub struct DiscoveredFiles {
     pub ignored_files: Vec<PathBuf>,
 }
 
-/// Searches `folder`, including any subfolders for the course's sections, but not the `excluded`
-/// paths. Times without an offset are in `zone`. `known_systems` are the names of the course
-/// systems whose exports earlier runs found there.
-pub fn find_submissions(
-    folder: &Path,
-    excluded: &[PathBuf],
-    roster: Option<&Roster>,
-    zone: &TimeZone,
-    known_systems: &[String],
-    lab: Lab,
-    workspace_rule: &WorkspaceRule,
-) -> Result<DiscoveredFiles> {
+/// Where the submissions are, and how to read them.
+pub struct SearchOptions<'a> {
+    pub folder: &'a Path,
+    /// The paths in `folder` that are not submissions.
+    pub excluded: Vec<PathBuf>,
+    pub roster: Option<&'a Roster>,
+    /// The zone of a time without an offset.
+    pub zone: &'a TimeZone,
+    /// The names of the course systems whose exports earlier runs found in `folder`.
+    pub known_systems: Vec<String>,
+    pub lab: Lab,
+    pub workspace_rule: WorkspaceRule,
+}
+
+/// Searches the class's folder, including any subfolders for the course's sections.
+pub fn find_submissions(options: &SearchOptions<'_>) -> Result<DiscoveredFiles> {
+    let folder = options.folder;
     let real_folder = folder
         .canonicalize()
         .with_context(|| format!("cannot find {}", folder.display()))?;
-    let excluded = excluded.iter().filter_map(|path| path.canonicalize().ok());
+    let excluded = options
+        .excluded
+        .iter()
+        .filter_map(|path| path.canonicalize().ok());
     let ancestors = real_folder.ancestors().map(Path::to_path_buf);
     let mut scanner = FolderScanner {
-        roster,
-        zone,
-        known_systems,
+        options,
         visited: excluded.chain(ancestors).collect(),
         has_late_folder: false,
         found: DiscoveredFiles::default(),
@@ -76,10 +82,10 @@ pub fn find_submissions(
     let mut found = scanner.found;
     add_section_to_ambiguous_accounts(&mut found.submissions);
     for mut submission in mem::take(&mut found.submissions) {
-        submission.workspace_rule = workspace_rule.clone();
+        submission.workspace_rule = options.workspace_rule.clone();
         let is_by_hand = *submission.system == lms::COLLECTED_BY_HAND;
         let entry = submission.paths[0].clone();
-        for mut upload in versions::split_into_uploads(submission, lab) {
+        for mut upload in versions::split_into_uploads(submission, options.lab) {
             if is_by_hand && upload.commit.is_none() && is_in_late_subfolder(&upload, &entry) {
                 upload.late_mark = Some(late_folder_mark());
             } else if is_by_hand && scanner.has_late_folder && !may_be_marked_late(&upload, folder)
@@ -124,9 +130,7 @@ fn add_section_to_ambiguous_accounts(submissions: &mut [Submission]) {
 }
 
 struct FolderScanner<'a> {
-    roster: Option<&'a Roster>,
-    zone: &'a TimeZone,
-    known_systems: &'a [String],
+    options: &'a SearchOptions<'a>,
     /// The canonical paths to skip, because they were already scanned or are excluded. This keeps
     /// symbolic links to folders from causing cycles or duplicates.
     visited: HashSet<PathBuf>,
@@ -156,11 +160,11 @@ impl FolderScanner<'_> {
         if let Some(format) = self.detect_format(folder, &entries) {
             let is_exported = |path: &PathBuf| format.pattern.is_match(&file_name(path));
             let (exported, others) = entries.into_iter().partition(is_exported);
-            submissions = read_export(&format, folder, exported, self.roster, self.zone)?;
+            submissions = read_export(&format, folder, exported, self.options)?;
             entries = others;
         }
         // A folder with one archive is either a student's folder or a section with one student.
-        let expects_sections = self.roster.is_some()
+        let expects_sections = self.options.roster.is_some()
             || entries
                 .iter()
                 .any(|path| self.count_submissions_in(path) > 1);
@@ -199,7 +203,7 @@ impl FolderScanner<'_> {
     /// Returns whether `path` is named after a student or a group on the roster. It returns false
     /// for a folder that holds other students' submissions, whatever its name is.
     fn is_named_after_student(&self, path: &Path) -> bool {
-        let Some(roster) = self.roster else {
+        let Some(roster) = self.options.roster else {
             return false;
         };
         let name = file_name(path);
@@ -227,7 +231,7 @@ impl FolderScanner<'_> {
                     || self.is_section_folder(path)
                     || path.is_file() && !is_archive(name) && !has_lab_files(path)
             };
-            let parse = |name| parse_name(format, name, self.roster);
+            let parse = |name| parse_name(format, name, self.options.roster);
             let matches = Vec::from_iter(names.iter().map(String::as_str).filter_map(parse));
             if matches.is_empty() || has_common_file_number(&matches) {
                 return false;
@@ -256,15 +260,14 @@ impl FolderScanner<'_> {
     /// and the name of that student or of the student's group.
     fn is_confirmed(&self, format: &ExportFormat, matches: &[Captures<'_>]) -> bool {
         let identifies_student = |groups: &Captures<'_>| {
-            let roster = self.roster?;
+            let roster = self.options.roster?;
             let name = groups.name("name")?.as_str();
             let by_id = roster.find_by(Kind::Id, groups.name("id")?.as_str());
             let is_in_group = roster.find_group(name).contains(by_id.first()?);
             Some(is_in_group || by_id == roster.find_by(Kind::Name, name))
         };
-        self.known_systems
-            .iter()
-            .any(|name| name == format.system.name)
+        let mut known_systems = self.options.known_systems.iter();
+        known_systems.any(|name| name == format.system.name)
             || matches
                 .iter()
                 .any(|groups| identifies_student(groups) == Some(true))
@@ -411,10 +414,9 @@ fn read_export(
     format: &ExportFormat,
     folder: &Path,
     mut entries: Vec<PathBuf>,
-    roster: Option<&Roster>,
-    zone: &TimeZone,
+    options: &SearchOptions<'_>,
 ) -> Result<Vec<Submission>> {
-    let metadata = read_metadata(folder, &entries, zone)?;
+    let metadata = read_metadata(folder, &entries, options.zone)?;
     let is_gradescope = *format.system == lms::GRADESCOPE;
     if is_gradescope {
         let listed = metadata.keys().map(|key| folder.join(key));
@@ -424,12 +426,12 @@ fn read_export(
     let mut unexported = Vec::new();
     for path in entries {
         let name = file_name(&path);
-        let Some(groups) = parse_name(format, &name, roster) else {
+        let Some(groups) = parse_name(format, &name, options.roster) else {
             continue;
         };
         let group = |key| groups.name(key).map_or("", |group| group.as_str());
         let metadata = metadata.get(group("key"));
-        let new = parse_exported_name(format, &groups, metadata, zone);
+        let new = parse_exported_name(format, &groups, metadata, options.zone);
         let key = [group("key"), &new.account, group("attempt"), group("late")].map(str::to_string);
         let submission = attempts.entry(key).or_insert(new);
         if let Ok(file_number) = group("file").parse() {
