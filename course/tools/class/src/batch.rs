@@ -33,12 +33,15 @@ use crate::model::submission::LazyContents;
 use crate::results::autolab_import::AutolabImport;
 use crate::results::console::Console;
 use crate::results::folder::{
-    LEDGER_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, RUBRIC_FILE, ResultsFolder, WORKBOOK_FILE,
+    AUTOLAB_FILE, GRADE_BOOK_FILE, LEDGER_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, RUBRIC_FILE,
+    ResultsFolder, WORKBOOK_FILE,
 };
 use crate::results::grade_history;
 use crate::results::kept_uploads;
 use crate::results::legacy_folder::LegacyLedger;
+use crate::results::moodle_feedback;
 use crate::results::output::OutputWriter;
+use crate::results::report::write_tables_and_report;
 use crate::rounds::TestRounds;
 use crate::tables::writer::{spreadsheet_table, to_aligned_text, to_csv};
 use anyhow::{Result, bail, ensure};
@@ -505,7 +508,10 @@ fn print_final_report(
     let arguments = run.arguments;
     let results = &output.results.path;
     let grades = output.grades();
-    console.print(&format!("\n{}\n", output.write_tables()?.to_text()))?;
+    console.print(&format!(
+        "\n{}\n",
+        write_tables_and_report(output)?.to_text()
+    ))?;
     let mut lines = Vec::new();
     for (label, name) in [
         ("Ledger", LEDGER_FILE),
@@ -514,8 +520,17 @@ fn print_final_report(
     ] {
         lines.push(format!("{label}: {}", results.join(name).display()));
     }
-    lines.extend(output.describe_grade_book());
-    lines.extend(output.describe_autolab_import());
+    if let Some(book) = output.grade_book {
+        lines.push(format!(
+            "Grade book: {}",
+            results.join(GRADE_BOOK_FILE).display()
+        ));
+        lines.push(format!("  {}", output.describe_import_file()));
+        lines.extend(output.scheme.describe_scale_mismatch(book));
+    }
+    if let Some(autolab) = &output.autolab {
+        lines.extend(autolab.describe(&results.join(AUTOLAB_FILE), output.ledger, &grades));
+    }
     if arguments.share.is_none() {
         if let Some(file) = output.build_import_file(&grades)? {
             let count = file.students.len();
@@ -527,7 +542,7 @@ fn print_final_report(
                 None => lines.push("Nothing new to import.".to_string()),
             }
         }
-        lines.extend(output.write_moodle_feedback()?);
+        lines.extend(moodle_feedback::write_archive(output, &grades)?);
         lines.extend(output.describe_outdated_results());
         lines.extend(grade_history::describe_changes(results, &grades));
     }
@@ -565,11 +580,9 @@ fn print_final_report(
         "The grades are incomplete. Corrections needed in {}: {question_count}",
         results.join(CORRECTIONS_FILE).display()
     );
+    let autolab = output.autolab.as_ref();
     ensure!(
-        !output
-            .autolab
-            .as_ref()
-            .is_some_and(AutolabImport::lacks_problems),
+        !autolab.is_some_and(AutolabImport::lacks_problems),
         "The grades cannot be imported, because the assessment lacks problems. See above."
     );
     if let Some(book) = run.data.grade_book {

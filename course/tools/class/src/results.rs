@@ -3,12 +3,12 @@
 pub mod autolab_import;
 pub mod console;
 pub mod edits;
-pub mod feedback;
 pub mod folder;
 pub mod grade_history;
 pub mod import_file;
 pub mod kept_uploads;
 pub mod legacy_folder;
+pub mod moodle_feedback;
 pub mod output;
 pub mod report;
 pub mod score_export;

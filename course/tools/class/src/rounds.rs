@@ -13,6 +13,7 @@ use crate::ledger::records::StudentRecord;
 use crate::model::submission::file_name;
 use crate::results::console::Console;
 use crate::results::output::OutputWriter;
+use crate::results::report::write_tables_and_report;
 use anyhow::Result;
 use handin::write_atomically;
 use std::collections::{BTreeSet, HashMap};
@@ -89,7 +90,7 @@ impl<'a> TestRounds<'a> {
         if jobs.is_empty() {
             return Ok(false);
         }
-        output.write_tables()?;
+        write_tables_and_report(output)?;
         if !self.has_prepared {
             console.print_line(
                 "Building the lab's own crates, which takes a few minutes the first time...",
@@ -130,7 +131,7 @@ impl<'a> TestRounds<'a> {
                         self.unannounced.insert(student);
                     }
                 }
-                output.write_tables()?;
+                write_tables_and_report(output)?;
                 finished_count += 1;
                 if finished_count < jobs.len() {
                     let estimate =

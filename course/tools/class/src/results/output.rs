@@ -1,25 +1,19 @@
-//! Keeps the tables, the report and the feedback in the results folder up to date.
+//! Keeps the tables and the feedback in the results folder up to date.
 
 use crate::grading::grades::{Grade, GradingScheme, Status};
 use crate::grading::review::Reviewer;
-use crate::grading::test_results::{TestResults, TestVersion};
+use crate::grading::test_results::TestResults;
 use crate::import::grade_book::{ExistingGrade, GradeBook};
 use crate::ledger::corrections_table::CorrectionsTable;
-use crate::ledger::records::Ledger;
-use crate::ledger::view::abbreviate_names;
+use crate::ledger::records::{Ledger, StudentRecord};
 use crate::results::autolab_import::AutolabImport;
-use crate::results::feedback::{build_moodle_feedback_archive, feedback_text};
 use crate::results::folder::{
-    AUTOLAB_FILE, GRADE_BOOK_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, ResultsFolder, SCORES_FILE,
-    WORKBOOK_FILE, feedback_file_name,
+    AUTOLAB_FILE, GRADE_BOOK_FILE, ResultsFolder, SCORES_FILE, WORKBOOK_FILE, feedback_file_name,
 };
 use crate::results::import_file::ImportFile;
-use crate::results::report::{Report, ReportInput};
 use crate::results::score_export;
 use crate::tables::writer::rows_to_csv;
 use anyhow::Result;
-use jiff::ZonedDateTime;
-use std::collections::BTreeSet;
 
 /// Writes the output files, and holds the data from which they are derived.
 pub struct OutputWriter<'a> {
@@ -66,7 +60,7 @@ impl OutputWriter<'_> {
     }
 
     /// Returns the part of a student's feedback that is about the tests.
-    fn test_feedback(&self, student: usize) -> Option<&str> {
+    pub fn test_feedback(&self, student: usize) -> Option<&str> {
         let results = self.test_results[student].as_ref()?;
         let is_pending = self.ledger.records[student].needs_more_tests();
         (!is_pending || results.scores.is_none()).then_some(&results.text)
@@ -85,20 +79,17 @@ impl OutputWriter<'_> {
         self.results.write_or_remove(&name, text)
     }
 
-    /// Writes the score tables, the grade book and the report, and returns the report.
-    pub fn write_tables(&self) -> Result<Report> {
+    /// Writes the score tables and the grade book. `title` is printed on the workbook's pages.
+    pub fn write_tables(&self, grades: &[Grade], title: &str) -> Result<()> {
         let results = self.results;
-        let grades = self.grades();
-        let date = ZonedDateTime::now().strftime("%-d %B %Y");
-        let title = format!("{}, {date}", self.assignment);
-        results.write_output(SCORES_FILE, score_export::to_csv(&grades))?;
-        results.write_output(WORKBOOK_FILE, score_export::to_workbook(&grades, &title)?)?;
+        results.write_output(SCORES_FILE, score_export::to_csv(grades))?;
+        results.write_output(WORKBOOK_FILE, score_export::to_workbook(grades, title)?)?;
         let autolab_csv = match &self.autolab {
             Some(autolab) => {
-                let rows = autolab.rows(self.ledger, &grades).into_iter().flatten();
+                let rows = autolab.rows(self.ledger, grades).into_iter().flatten();
                 Some(rows_to_csv(rows.collect(), b',')?).filter(|csv| !csv.is_empty())
             }
-            None => score_export::to_autolab_csv(&grades).map(String::into_bytes),
+            None => score_export::to_autolab_csv(grades).map(String::into_bytes),
         };
         results.write_or_remove(AUTOLAB_FILE, autolab_csv)?;
         if let Some(book) = self.grade_book {
@@ -106,37 +97,7 @@ impl OutputWriter<'_> {
             let csv = book.to_csv(&self.assignment, self.scheme.new_column_maximum, &values)?;
             results.write_output(GRADE_BOOK_FILE, csv)?;
         }
-        let report = Report::new(&ReportInput {
-            title: &title,
-            question_lines: &self.question_lines,
-            corrections: self.corrections,
-            grades: &grades,
-            ledger: self.ledger,
-            releases: self.describe_releases(),
-            scheme: self.scheme,
-            import_instructions: self.describe_import_file(),
-            scale_advice: self
-                .grade_book
-                .and_then(|book| self.scheme.describe_scale_mismatch(book)),
-            edits: results.list_discarded_edits(),
-        })?;
-        results.write_output(REPORT_FILE, report.to_html())?;
-        Ok(report)
-    }
-
-    /// Returns the names of the releases that made the test results.
-    fn describe_releases(&self) -> String {
-        let versions = self
-            .test_results
-            .iter()
-            .flatten()
-            .flat_map(|one| &one.versions);
-        let name = |version: &Option<TestVersion>| match version {
-            Some(version) => version.release.clone(),
-            None => "2466f7ce or earlier".to_string(),
-        };
-        let names: BTreeSet<String> = versions.map(name).collect();
-        Vec::from_iter(names).join(", ")
+        Ok(())
     }
 
     /// Returns lines for the instructor if some results were not made with the current tests.
@@ -146,12 +107,8 @@ impl OutputWriter<'_> {
             let mut versions = results.versions.iter();
             versions.any(|version| version.as_ref() != Some(current))
         };
-        let count = self
-            .test_results
-            .iter()
-            .flatten()
-            .filter(is_outdated)
-            .count();
+        let all_results = self.test_results.iter().flatten();
+        let count = all_results.filter(is_outdated).count();
         if count == 0 {
             return Vec::new();
         }
@@ -213,7 +170,7 @@ impl OutputWriter<'_> {
 
     /// Returns a sentence that tells the instructor which file and column to import into the course
     /// system.
-    fn describe_import_file(&self) -> String {
+    pub fn describe_import_file(&self) -> String {
         match (&self.autolab, self.grade_book) {
             (Some(_), _) => format!("{GRADE_BOOK_FILE} is for your records, and not for Autolab."),
             (None, Some(book)) => {
@@ -223,51 +180,23 @@ impl OutputWriter<'_> {
             (None, None) => "None was filled, because the run had no --roster.".to_string(),
         }
     }
+}
 
-    /// Writes Moodle's feedback archive if the class uses Moodle. Returns notes for the instructor.
-    pub fn write_moodle_feedback(&self) -> Result<Vec<String>> {
-        let roster = self.grade_book.map(|book| book.roster);
-        let students = 0..self.test_results.len();
-        let logs: Vec<Option<&str>> = students.map(|i| self.test_feedback(i)).collect();
-        let Some(archive) =
-            build_moodle_feedback_archive(self.ledger, roster, &self.grades(), &logs)?
-        else {
-            return Ok(Vec::new());
-        };
-        self.results
-            .write_output(MOODLE_FEEDBACK_FILE, archive.bytes)?;
-        let path = self.results.path.join(MOODLE_FEEDBACK_FILE);
-        let mut notes = vec![
-            format!("Feedback for Moodle: {}", path.display()),
-            "  Upload it after the grades, or Moodle skips them.".to_string(),
-        ];
-        if !archive.missing_students.is_empty() {
-            let names = abbreviate_names(&archive.missing_students);
-            notes.push(format!(
-                "  It omits students without a Moodle number: {names}"
-            ));
-        }
-        Ok(notes)
+/// Returns the grader's `log`, followed by the calculation of the grade. Returns `None` if there is
+/// nothing to tell the student yet.
+pub fn feedback_text(record: &StudentRecord, grade: &Grade, log: Option<&str>) -> Option<String> {
+    let outcome = match (grade.scaled_grade, grade.status) {
+        (Some(scaled_grade), _) => scaled_grade.to_string(),
+        (None, Status::Excused) => "excused".to_string(),
+        (None, _) if log.is_some() => "not decided yet".to_string(),
+        (None, _) => return None,
+    };
+    let mut text = log.map_or_else(String::new, |log| format!("{}\n\n", log.trim_end()));
+    if let Some(comment) = &record.corrections.comment {
+        text += &format!("Comment: {}\n", comment.value);
     }
-
-    /// Returns lines for the instructor about the file that Autolab imports, and its caveats.
-    pub fn describe_autolab_import(&self) -> Vec<String> {
-        let path = self.results.path.join(AUTOLAB_FILE);
-        match &self.autolab {
-            Some(autolab) => autolab.describe(&path, self.ledger, &self.grades()),
-            None => Vec::new(),
-        }
+    for step in &grade.calculation_steps {
+        text += &format!("{step}\n");
     }
-
-    /// Returns lines for the instructor that say where the filled-in grade book is.
-    pub fn describe_grade_book(&self) -> Vec<String> {
-        let Some(book) = self.grade_book else {
-            return Vec::new();
-        };
-        let path = self.results.path.join(GRADE_BOOK_FILE);
-        let mut lines = vec![format!("Grade book: {}", path.display())];
-        lines.push(format!("  {}", self.describe_import_file()));
-        lines.extend(self.scheme.describe_scale_mismatch(book));
-        lines
-    }
+    Some(text + &format!("Grade: {outcome}\n"))
 }

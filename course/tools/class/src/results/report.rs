@@ -3,16 +3,18 @@
 
 use crate::grading::failure_summary::{FailureCause, find_diagnosis};
 use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, HANDOUT_REQUEST, Status, round};
-use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable};
+use crate::ledger::corrections_table::CORRECTIONS_FILE;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::view::to_terminal_lines;
 use crate::model::lateness::Lateness;
-use crate::results::folder::feedback_file_name;
+use crate::results::folder::{REPORT_FILE, feedback_file_name};
+use crate::results::output::OutputWriter;
 use crate::tables::reader::Row;
 use crate::tables::writer::to_aligned_text;
 use anyhow::Result;
 use grade::{Reason, escape_html};
 use handin::Solution;
+use jiff::ZonedDateTime;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -28,26 +30,6 @@ const FULL_BAR_WIDTH_EM: f64 = 12.0;
 const HISTOGRAM_BUCKET_COUNT: usize = 10;
 
 const PAGE_TEMPLATE: &str = include_str!("report.html");
-
-/// The data for a report. `grades` has one entry for each record in the ledger.
-pub struct ReportInput<'a> {
-    pub title: &'a str,
-    /// The text of the open questions.
-    pub question_lines: &'a [String],
-    pub corrections: &'a CorrectionsTable,
-    pub grades: &'a [Grade],
-    pub ledger: &'a Ledger,
-    /// The names of the releases that made the test results.
-    pub releases: String,
-    pub scheme: &'a GradingScheme,
-    /// A sentence that says which file and column to import into the course system.
-    pub import_instructions: String,
-    /// Advice for the instructor if the scaled grades do not fit the grade book's maximum.
-    pub scale_advice: Option<String>,
-    /// Warnings about generated files that the instructor edited, and that a run has since
-    /// overwritten.
-    pub edits: Vec<String>,
-}
 
 pub struct Report {
     title: String,
@@ -82,32 +64,38 @@ enum Cell {
     CountWithBar(usize),
 }
 
+/// Writes the score tables, the grade book and the report, and returns the report.
+pub fn write_tables_and_report(output: &OutputWriter<'_>) -> Result<Report> {
+    let grades = output.grades();
+    let date = ZonedDateTime::now().strftime("%-d %B %Y");
+    let title = format!("{}, {date}", output.assignment);
+    output.write_tables(&grades, &title)?;
+    let report = Report::new(output, &grades, title)?;
+    output.results.write_output(REPORT_FILE, report.to_html())?;
+    Ok(report)
+}
+
 impl Report {
-    pub fn new(input: &ReportInput<'_>) -> Result<Report> {
-        let ReportInput {
-            grades,
-            ledger,
-            scheme,
-            ..
-        } = *input;
+    fn new(output: &OutputWriter<'_>, grades: &[Grade], title: String) -> Result<Report> {
+        let scheme = output.scheme;
         let mut points: Vec<f64> = grades.iter().filter_map(|grade| grade.points).collect();
         points.sort_by(f64::total_cmp);
         let summary = summarize(&points, grades.len(), scheme);
         let mut sections = vec![
-            open_questions(input.question_lines),
-            ignored_edits_section(input),
-            notes_section(input),
+            open_questions(&output.question_lines),
+            ignored_edits_section(output),
+            notes_section(output, grades),
             needs_review_section(grades),
-            overview_section(input, &summary),
+            overview_section(output, &summary),
             score_distribution(&points, scheme),
             common_failures(grades),
             grade_table(grades, scheme),
-            missing_submissions(input)?,
-            identical_submissions(ledger),
+            missing_submissions(output, grades)?,
+            identical_submissions(output.ledger),
         ];
         sections.retain(|section| !section.rows.is_empty() || !section.lines.is_empty());
         Ok(Report {
-            title: input.title.to_string(),
+            title,
             graded_count: points.len(),
             summary,
             sections,
@@ -136,7 +124,7 @@ impl Report {
     }
 
     /// Returns a self-contained page.
-    pub fn to_html(&self) -> String {
+    fn to_html(&self) -> String {
         let mut html = String::new();
         for section in &self.sections {
             let class = if section.is_urgent {
@@ -212,24 +200,24 @@ fn open_questions(question_lines: &[String]) -> Section {
     }
 }
 
-fn notes_section(input: &ReportInput<'_>) -> Section {
+fn notes_section(output: &OutputWriter<'_>, grades: &[Grade]) -> Section {
     let mut rows = Vec::new();
     let mut add = |subject: &str, note: &str| {
         rows.push(vec![Cell::Text(subject.into()), Cell::Text(note.into())])
     };
-    let policy = &input.scheme.late_policy;
+    let policy = &output.scheme.late_policy;
     if policy.is_zone_assumed && policy.deadline.is_some() {
         add(
             "The class",
             "the deadline is in this machine's zone unless you pass --time-zone",
         );
     }
-    for grade in input.grades {
+    for grade in grades {
         for note in &grade.notes {
             add(&grade.student, note);
         }
     }
-    for unowned in input.ledger.unowned.iter().filter(|one| one.is_reported) {
+    for unowned in output.ledger.unowned.iter().filter(|one| one.is_reported) {
         add(
             &unowned.file,
             &format!("it counts for nobody, because {}", unowned.source),
@@ -243,8 +231,9 @@ fn notes_section(input: &ReportInput<'_>) -> Section {
     }
 }
 
-fn ignored_edits_section(input: &ReportInput<'_>) -> Section {
-    let notices = input.ledger.notices.iter().chain(&input.edits);
+fn ignored_edits_section(output: &OutputWriter<'_>) -> Section {
+    let edits = output.results.list_discarded_edits();
+    let notices = output.ledger.notices.iter().chain(&edits);
     Section {
         title: "Check these edits",
         rows: notices.map(|text| vec![Cell::Text(text.clone())]).collect(),
@@ -254,8 +243,8 @@ fn ignored_edits_section(input: &ReportInput<'_>) -> Section {
     }
 }
 
-fn overview_section(input: &ReportInput<'_>, summary: &str) -> Section {
-    let scheme = input.scheme;
+fn overview_section(output: &OutputWriter<'_>, summary: &str) -> Section {
+    let scheme = output.scheme;
     let policy = &scheme.late_policy;
     let deadline = policy.describe_deadline().unwrap_or_else(|| {
         "None was given with --due, so only the course system's marks show lateness.".to_string()
@@ -277,17 +266,19 @@ fn overview_section(input: &ReportInput<'_>, summary: &str) -> Section {
         points += &format!(" Extra credit adds up to {extra_credit}.");
     }
     let mut scale = scheme.describe_scale();
-    if let Some(scale_advice) = &input.scale_advice {
+    if let Some(book) = output.grade_book
+        && let Some(scale_advice) = scheme.describe_scale_mismatch(book)
+    {
         scale += &format!(" {scale_advice}");
     }
     let rows = [
         ("Results", summary.to_string()),
-        ("Release", input.releases.clone()),
+        ("Release", describe_releases(output)),
         ("Deadline", deadline),
         ("Late penalty", penalty),
         ("Points", points),
         ("Scale", scale),
-        ("Grade book", input.import_instructions.clone()),
+        ("Grade book", output.describe_import_file()),
     ];
     let to_row =
         |(name, text): (&str, String)| vec![Cell::NoWrapText(name.into()), Cell::Text(text)];
@@ -297,6 +288,21 @@ fn overview_section(input: &ReportInput<'_>, summary: &str) -> Section {
         is_html_only: true,
         ..Section::default()
     }
+}
+
+/// Returns the names of the releases that made the test results.
+fn describe_releases(output: &OutputWriter<'_>) -> String {
+    let mut names = BTreeSet::new();
+    for results in output.test_results.iter().flatten() {
+        for version in &results.versions {
+            names.insert(
+                version
+                    .as_ref()
+                    .map_or("2466f7ce or earlier", |one| &one.release),
+            );
+        }
+    }
+    Vec::from_iter(names).join(", ")
 }
 
 fn score_distribution(points: &[f64], scheme: &GradingScheme) -> Section {
@@ -435,8 +441,8 @@ fn needs_review_section(grades: &[Grade]) -> Section {
     }
 }
 
-fn missing_submissions(input: &ReportInput<'_>) -> Result<Section> {
-    let records = input
+fn missing_submissions(output: &OutputWriter<'_>, grades: &[Grade]) -> Result<Section> {
+    let records = output
         .ledger
         .records
         .iter()
@@ -453,16 +459,16 @@ fn missing_submissions(input: &ReportInput<'_>) -> Result<Section> {
         title: "No submission",
         columns: &["student", "grade"],
         rows: rows.collect(),
-        lines: offer_zeros(input)?,
+        lines: offer_zeros(output, grades)?,
         ..Section::default()
     })
 }
 
 /// Returns the corrections that give 0 for missing work, below a sentence that explains them.
-fn offer_zeros(input: &ReportInput<'_>) -> Result<Vec<String>> {
-    let mut table = input.corrections.clone();
+fn offer_zeros(output: &OutputWriter<'_>, grades: &[Grade]) -> Result<Vec<String>> {
+    let mut table = output.corrections.clone();
     let mut lines = Vec::new();
-    for grade in input.grades {
+    for grade in grades {
         // A note means that the course system may have the student's grade or upload.
         if grade.status == Status::NoSubmission && grade.notes.is_empty() {
             let line = vec![
@@ -473,7 +479,7 @@ fn offer_zeros(input: &ReportInput<'_>) -> Result<Vec<String>> {
         }
     }
     let header = table.format_header()?;
-    if header != input.corrections.format_header()? {
+    if header != output.corrections.format_header()? {
         lines.insert(0, format!("  The file then needs the header {header}"));
     }
     if !lines.is_empty() {

@@ -1,59 +1,31 @@
-//! The feedback for students, and the archive in which Moodle accepts it.
+//! Packs the students' feedback for Moodle's "Upload multiple feedback files in a zip".
 
 use crate::grading::grades::{Grade, Status};
-use crate::import::roster::Roster;
-use crate::ledger::records::{Ledger, StudentRecord};
+use crate::ledger::records::StudentRecord;
+use crate::ledger::view::abbreviate_names;
 use crate::model::identifier::Kind;
 use crate::model::lms;
+use crate::results::folder::MOODLE_FEEDBACK_FILE;
+use crate::results::output::{OutputWriter, feedback_text};
 use anyhow::Result;
 use std::collections::BTreeMap;
 use std::io::{Cursor, Write};
 use zip::write::{SimpleFileOptions, ZipWriter};
 
-/// Returns the grader's `log`, followed by the calculation of the grade. Returns `None` if there is
-/// nothing to tell the student yet.
-pub fn feedback_text(record: &StudentRecord, grade: &Grade, log: Option<&str>) -> Option<String> {
-    let outcome = match (grade.scaled_grade, grade.status) {
-        (Some(scaled_grade), _) => scaled_grade.to_string(),
-        (None, Status::Excused) => "excused".to_string(),
-        (None, _) if log.is_some() => "not decided yet".to_string(),
-        (None, _) => return None,
-    };
-    let mut text = log.map_or_else(String::new, |log| format!("{}\n\n", log.trim_end()));
-    if let Some(comment) = &record.corrections.comment {
-        text += &format!("Comment: {}\n", comment.value);
-    }
-    for step in &grade.calculation_steps {
-        text += &format!("{step}\n");
-    }
-    Some(text + &format!("Grade: {outcome}\n"))
-}
-
-/// The archive for Moodle's "Upload multiple feedback files in a zip".
-pub struct MoodleFeedbackArchive {
-    pub bytes: Vec<u8>,
-    /// The names of the students whose feedback is not in the archive, because their Moodle
-    /// participant number is unknown.
-    pub missing_students: Vec<String>,
-}
-
-/// Packs the feedback of every student whose grade is final. `logs` has one entry per student.
-/// Returns `None` if the submissions are not from Moodle.
-pub fn build_moodle_feedback_archive(
-    ledger: &Ledger,
-    roster: Option<&Roster>,
-    grades: &[Grade],
-    logs: &[Option<&str>],
-) -> Result<Option<MoodleFeedbackArchive>> {
+/// If the submissions are from Moodle, writes an archive with the feedback of every student whose
+/// grade is final. Returns notes for the instructor.
+pub fn write_archive(output: &OutputWriter<'_>, grades: &[Grade]) -> Result<Vec<String>> {
+    let ledger = output.ledger;
+    let roster = output.grade_book.map(|book| book.roster);
     let mut attempts = ledger.records.iter().flat_map(|record| &record.attempts);
     if !attempts.any(|attempt| *attempt.submission.system == lms::MOODLE) {
-        return Ok(None);
+        return Ok(Vec::new());
     }
     let mut texts: BTreeMap<&str, String> = BTreeMap::new();
     let mut missing_students = Vec::new();
     for (index, record) in ledger.records.iter().enumerate() {
         let grade = &grades[index];
-        let log = logs[index];
+        let log = output.test_feedback(index);
         let is_final = matches!(grade.status, Status::Graded | Status::Excused);
         let participant = roster.and_then(|roster| roster.moodle_participant(index));
         let Some(number) = participant.or_else(|| moodle_uploader_number(record)) else {
@@ -85,10 +57,20 @@ pub fn build_moodle_feedback_archive(
         zip.start_file(path, SimpleFileOptions::default())?;
         zip.write_all(text.as_bytes())?;
     }
-    Ok(Some(MoodleFeedbackArchive {
-        bytes: zip.finish()?.into_inner(),
-        missing_students,
-    }))
+    let archive = zip.finish()?.into_inner();
+    output.results.write_output(MOODLE_FEEDBACK_FILE, archive)?;
+    let path = output.results.path.join(MOODLE_FEEDBACK_FILE);
+    let mut notes = vec![
+        format!("Feedback for Moodle: {}", path.display()),
+        "  Upload it after the grades, or Moodle skips them.".to_string(),
+    ];
+    if !missing_students.is_empty() {
+        let names = abbreviate_names(&missing_students);
+        notes.push(format!(
+            "  It omits students without a Moodle number: {names}"
+        ));
+    }
+    Ok(notes)
 }
 
 /// Returns the number of the participant or the group that uploaded the submission to Moodle.
