@@ -107,6 +107,12 @@ impl Doubt {
         self
     }
 
+    /// Notes that an upload is missing or unreadable. `advice` says how to have it graded.
+    pub fn with_missing_upload(mut self, advice: &'static str) -> Doubt {
+        self.lacks_upload = true;
+        self.with_advice(advice)
+    }
+
     pub fn about_which_counts<'a>(
         fact: String,
         attempts: impl IntoIterator<Item = &'a Attempt>,
@@ -127,18 +133,11 @@ impl Doubt {
     }
 
     pub fn about_missing_upload(attempt: &Attempt) -> Doubt {
-        let cause = attempt
-            .submission
-            .missing_because
-            .as_deref()
-            .unwrap_or_default();
-        Doubt {
-            fact: format!("{} may count, but it is missing ({cause})", attempt.file),
-            readings: vec![Reading::discarding(attempt)],
-            advice: Some("To have it graded, download it instead of adding a line."),
-            lacks_upload: true,
-            stays_on_one_line: false,
-        }
+        let cause = attempt.submission.missing_because.as_deref();
+        let cause = cause.unwrap_or_default();
+        let fact = format!("{} may count, but it is missing ({cause})", attempt.file);
+        Doubt::new(fact, [Reading::discarding(attempt)])
+            .with_missing_upload("To have it graded, download it instead of adding a line.")
     }
 
     pub fn about_owner(attempt: &Attempt) -> Doubt {

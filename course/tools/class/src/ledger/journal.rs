@@ -134,14 +134,12 @@ impl RosterTimeRecord {
 /// The journal's record of one upload. It is the stored form of a [`Submission`].
 #[derive(Clone, Serialize, Deserialize)]
 struct UploadRecord {
-    serial: u32,
+    #[serde(flatten)]
+    identity: UploadIdentity,
     /// The result of [`Submission::main_path`], relative to the folder of submissions.
     path: String,
     entry: String,
     version: Option<String>,
-    fingerprint: Option<u64>,
-    first_run: u32,
-    last_run: u32,
     system: String,
     account: String,
     authors: Vec<Author>,
@@ -158,13 +156,10 @@ struct UploadRecord {
 impl UploadRecord {
     fn new(upload: &Submission, folder: &Path) -> UploadRecord {
         UploadRecord {
-            serial: upload.identity.serial,
+            identity: upload.identity,
             path: relative_path(upload.main_path(), folder),
             entry: relative_path(upload.containing_entry(), folder),
             version: upload.version.clone(),
-            fingerprint: upload.identity.fingerprint,
-            first_run: upload.identity.first_run,
-            last_run: upload.identity.last_run,
             system: upload.system.name.to_string(),
             account: upload.account.clone(),
             authors: upload.authors.clone(),
@@ -181,7 +176,6 @@ impl UploadRecord {
     /// files may no longer exist.
     fn to_missing_submission(&self, folder: &Path) -> Submission {
         let system = COURSE_SYSTEMS.iter().find(|one| one.name == self.system);
-        let system = system.unwrap_or(&lms::COLLECTED_BY_HAND);
         let time = self.time.and_then(|time| Timestamp::from_second(time).ok());
         Submission {
             paths: vec![folder.join(&self.path)],
@@ -194,13 +188,12 @@ impl UploadRecord {
             section: self.section.clone(),
             is_inactive: self.is_inactive,
             missing_because: Some("it was deleted or replaced since an earlier run".to_string()),
-            identity: UploadIdentity {
-                serial: self.serial,
-                fingerprint: self.fingerprint,
-                first_run: self.first_run,
-                last_run: self.last_run,
-            },
-            ..Submission::new(system, self.account.clone(), self.authors.clone())
+            identity: self.identity,
+            ..Submission::new(
+                system.unwrap_or_default(),
+                self.account.clone(),
+                self.authors.clone(),
+            )
         }
     }
 }
@@ -212,7 +205,7 @@ impl Journal {
     /// Uploads of earlier runs that have since disappeared are added to `uploads`, marked as
     /// missing.
     pub fn identify_uploads(&mut self, uploads: &mut Vec<Submission>, folder: &Path) {
-        let seen = self.uploads.iter().filter(|one| one.fingerprint.is_some());
+        let seen = self.downloaded_uploads();
         let earlier = Vec::from_iter(seen.map(|one| one.to_missing_submission(folder)));
         let by_fingerprint = Index::new(&earlier, |old| [old.identity.fingerprint]);
         let by_path = Index::new(&earlier, |old| [old.main_path().to_path_buf()]);
@@ -301,21 +294,25 @@ impl Journal {
         let to_name = |one: &Submission| (one.main_path().to_path_buf(), one.version.clone());
         let mut names: HashSet<_> = uploads.iter().map(to_name).collect();
         let earlier = Index::new(&self.uploads, |old| {
-            old.fingerprint.is_none().then(|| old.path.clone())
+            old.identity.fingerprint.is_none().then(|| old.path.clone())
         });
         for mut new in placeholders {
             if !names.insert(to_name(&new)) {
                 continue;
             }
             match earlier.get(&relative_path(new.main_path(), folder)).first() {
-                Some(&old) => {
-                    new.identity = self.uploads[old].to_missing_submission(folder).identity
-                }
+                Some(&old) => new.identity = self.uploads[old].identity,
                 None => self.assign_identity(&mut new),
             }
             new.identity.last_run = self.run;
             uploads.push(new);
         }
+    }
+
+    /// Returns the uploads whose files an earlier run saw.
+    fn downloaded_uploads(&self) -> impl Iterator<Item = &UploadRecord> {
+        let uploads = self.uploads.iter();
+        uploads.filter(|one| one.identity.fingerprint.is_some())
     }
 
     fn assign_identity(&mut self, upload: &mut Submission) {
@@ -326,7 +323,7 @@ impl Journal {
 
     /// Returns the names of the course systems from which earlier runs saw uploads.
     pub fn system_names(&self) -> Vec<String> {
-        let seen = self.uploads.iter().filter(|one| one.fingerprint.is_some());
+        let seen = self.downloaded_uploads();
         let names: BTreeSet<&String> = seen.map(|upload| &upload.system).collect();
         names.into_iter().cloned().collect()
     }
@@ -389,7 +386,9 @@ impl Journal {
     pub fn record_uploads(&mut self, uploads: &[Submission], folder: &Path) {
         let to_stored = |upload| UploadRecord::new(upload, folder);
         let previous = mem::replace(&mut self.uploads, uploads.iter().map(to_stored).collect());
-        let placeholders = previous.into_iter().filter(|one| one.fingerprint.is_none());
+        let placeholders = previous
+            .into_iter()
+            .filter(|one| one.identity.fingerprint.is_none());
         self.obsolete_placeholders
             .extend(placeholders.map(|one| one.path));
         for upload in &self.uploads {

@@ -103,6 +103,7 @@ impl TimeLimits {
 }
 
 /// The course's deadline, and whether missing it costs points.
+#[derive(Clone)]
 pub struct LatePolicy {
     pub zone: TimeZone,
     /// Whether `zone` is only the machine's, and is UTC or has no name. Servers use UTC anywhere.
@@ -133,13 +134,11 @@ impl LatePolicy {
         let seconds = limits.deadline_unix_seconds;
         let deadline = seconds.and_then(|seconds| Timestamp::from_second(seconds).ok());
         LatePolicy {
-            zone: self.zone.clone(),
-            is_zone_assumed: self.is_zone_assumed,
             deadline: deadline.map(|time| time.to_zoned_datetime(self.zone.clone())),
             has_late_penalty: limits.max_days.is_some(),
-            percent_per_day: self.percent_per_day,
             max_days: limits.max_days.unwrap_or(self.max_days),
             grace: SignedDuration::from_mins(limits.grace_minutes),
+            ..self.clone()
         }
     }
 

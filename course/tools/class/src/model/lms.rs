@@ -67,6 +67,12 @@ pub const COLLECTED_BY_HAND: CourseSystem = CourseSystem {
     ],
 };
 
+impl Default for &CourseSystem {
+    fn default() -> Self {
+        &COLLECTED_BY_HAND
+    }
+}
+
 /// The systems whose uploads can be git repositories.
 pub const SYSTEMS_WITH_CLONES: [&CourseSystem; 2] = [&COLLECTED_BY_HAND, &GITHUB_CLASSROOM];
 

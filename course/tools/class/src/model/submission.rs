@@ -11,6 +11,7 @@ use grade::{FoundSolution, Rejection, RejectionKind, SolutionCopy, WorkspaceRule
 use handin::Solution;
 use jiff::Timestamp;
 use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
@@ -26,7 +27,7 @@ pub const UNCOMMITTED_VERSION: &str = "uncommitted";
 const DOCUMENT_EXTENSIONS: [&str; 8] = ["pdf", "doc", "docx", "odt", "md", "txt", "png", "jpg"];
 
 /// One version of a student's or a group's work: an archive, a set of source files, or a commit.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Submission {
     /// The name of the account that made the upload. It is usually made from the authors' email
     /// addresses, logins or names. Without a roster, it also serves as the student's name.
@@ -77,7 +78,7 @@ pub struct Submission {
 }
 
 /// What an upload contains.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub enum Contents {
     Solution {
         solution: Solution,
@@ -89,6 +90,7 @@ pub enum Contents {
     /// The upload may have a solution, but the grader cannot read it.
     Unreadable(Rejection),
     /// The upload's files are missing, or the disk cannot read them.
+    #[default]
     Unknown,
 }
 
@@ -141,7 +143,7 @@ impl Contents {
 }
 
 /// Identifies an upload across runs of `grade folder`. Each results folder numbers its runs from 1.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct UploadIdentity {
     /// A number that is unique among all uploads that the results folder has ever seen.
     pub serial: u32,
@@ -173,26 +175,8 @@ impl Submission {
         Submission {
             account,
             authors,
-            paths: Vec::new(),
-            export_entry: None,
-            commit: None,
-            history_error: None,
-            has_separate_archives: false,
-            version: None,
             system,
-            time: None,
-            may_predate_time: false,
-            late_mark: None,
-            sequence: 0,
-            section: String::new(),
-            is_inactive: false,
-            missing_because: None,
-            kept_contents: Contents::Unknown,
-            kept_copies: Vec::new(),
-            attachments: Vec::new(),
-            placeholder_for_student: None,
-            identity: UploadIdentity::default(),
-            workspace_rule: WorkspaceRule::default(),
+            ..Submission::default()
         }
     }
 

@@ -54,6 +54,17 @@ struct Section {
     is_html_only: bool,
 }
 
+impl Section {
+    fn new(title: &'static str, columns: &'static [&'static str], rows: Vec<Vec<Cell>>) -> Section {
+        Section {
+            title,
+            columns,
+            rows,
+            ..Section::default()
+        }
+    }
+}
+
 enum Cell {
     Text(String),
     /// A word or a number that must stay on one line.
@@ -223,12 +234,7 @@ fn notes_section(output: &OutputWriter<'_>, grades: &[Grade]) -> Section {
             &format!("it counts for nobody, because {}", unowned.source),
         );
     }
-    Section {
-        title: "Notes",
-        columns: &["about", "note"],
-        rows,
-        ..Section::default()
-    }
+    Section::new("Notes", &["about", "note"], rows)
 }
 
 fn ignored_edits_section(output: &OutputWriter<'_>) -> Section {
@@ -328,12 +334,7 @@ fn score_distribution(points: &[f64], scheme: &GradingScheme) -> Section {
         let label = format!("{} to under {}", range.start, range.end);
         rows.push(to_row(label, &|p| range.contains(&p)));
     }
-    Section {
-        title: "Scores",
-        columns: &["points", "students"],
-        rows,
-        ..Section::default()
-    }
+    Section::new("Scores", &["points", "students"], rows)
 }
 
 /// The students and tests that failed for the same reason, with one example message.
@@ -376,12 +377,11 @@ fn common_failures(grades: &[Grade]) -> Section {
             Cell::Text(group.example.unwrap_or_default()),
         ]
     });
-    Section {
-        title: "Failures",
-        columns: &["diagnosis", "students", "tests", "example"],
-        rows: rows.collect(),
-        ..Section::default()
-    }
+    Section::new(
+        "Failures",
+        &["diagnosis", "students", "tests", "example"],
+        rows.collect(),
+    )
 }
 
 fn grade_table(grades: &[Grade], scheme: &GradingScheme) -> Section {
@@ -433,12 +433,7 @@ fn needs_review_section(grades: &[Grade]) -> Section {
             ]);
         }
     }
-    Section {
-        title: "Needs review",
-        columns: &["student", "why"],
-        rows,
-        ..Section::default()
-    }
+    Section::new("Needs review", &["student", "why"], rows)
 }
 
 fn missing_submissions(output: &OutputWriter<'_>, grades: &[Grade]) -> Result<Section> {
@@ -506,10 +501,9 @@ fn identical_submissions(ledger: &Ledger) -> Section {
         let names: Vec<&str> = set.iter().map(|record| record.name.as_str()).collect();
         vec![Cell::CountWithBar(set.len()), Cell::Text(names.join("; "))]
     });
-    Section {
-        title: "Identical submissions",
-        columns: &["students", "names"],
-        rows: rows.collect(),
-        ..Section::default()
-    }
+    Section::new(
+        "Identical submissions",
+        &["students", "names"],
+        rows.collect(),
+    )
 }

@@ -19,12 +19,12 @@ impl GradeReview<'_> {
                      missing"
                 );
                 let advice = "To have it graded, restore access and run collect-tag again.";
-                return Err(self.doubt_about_missing_work(fact).with_advice(advice));
+                return Err(self.doubt_about_missing_work(fact, advice));
             }
             if could_earn_more && let Some(folder) = attempt.missing_submodule() {
                 let fact = format!("{name} has the submodule {folder:?}, whose files are missing");
                 let advice = "To have it graded, put the submodule's files in that folder.";
-                return Err(self.doubt_about_missing_work(fact).with_advice(advice));
+                return Err(self.doubt_about_missing_work(fact, advice));
             }
         }
         Ok(())
@@ -53,10 +53,8 @@ impl GradeReview<'_> {
         attempts
     }
 
-    fn doubt_about_missing_work(&self, fact: String) -> Doubt {
-        Doubt {
-            lacks_upload: true,
-            ..Doubt::new(fact, [self.confirming("the missing work does not count")])
-        }
+    fn doubt_about_missing_work(&self, fact: String, advice: &'static str) -> Doubt {
+        let reading = self.confirming("the missing work does not count");
+        Doubt::new(fact, [reading]).with_missing_upload(advice)
     }
 }

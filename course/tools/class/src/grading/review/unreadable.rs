@@ -19,11 +19,9 @@ impl GradeReview<'_> {
                     "{} is newer than {}, but cannot be read. {}",
                     other.file, graded.file, rejection.message
                 );
-                let mut doubt = Doubt::about_which_counts(fact, [graded, other]);
-                doubt.lacks_upload = true;
-                return Err(
-                    doubt.with_advice("To have it graded, replace it with a repaired copy.")
-                );
+                let advice = "To have it graded, replace it with a repaired copy.";
+                let doubt = Doubt::about_which_counts(fact, [graded, other]);
+                return Err(doubt.with_missing_upload(advice));
             }
         }
         Ok(())
