@@ -269,66 +269,60 @@ impl Grade {
         scheme: &GradingScheme,
         notes: &mut Vec<String>,
     ) {
+        let steps = &mut self.calculation_steps;
         let results = self.test_results.as_ref();
         let mut points = round(results.map_or(0.0, GradingResult::total_points));
         if let Some(attempt) = record.graded_attempt() {
             let policy = &scheme.late_policy;
             if let Some(choice) = describe_graded_submission(record, policy) {
-                self.calculation_steps.push(format!("Graded: {choice}"));
+                steps.push(format!("Graded: {choice}"));
                 notes.push(choice);
             }
             if let Some(folder) = attempt.contents().graded_folder() {
-                self.calculation_steps
-                    .push(format!("Graded workspace: {folder:?}"));
+                steps.push(format!("Graded workspace: {folder:?}"));
             }
-            self.calculation_steps.push(format!(
+            steps.push(format!(
                 "Tests: {points} of {} points",
                 scheme.points_with_extra_credit
             ));
-            self.calculation_steps
-                .extend(scheme.extra_credit_note.clone());
-            let lateness = attempt.late_finding.lateness;
+            steps.extend(scheme.extra_credit_note.clone());
+            let lateness = attempt.lateness();
             if policy.has_late_penalty && matches!(lateness, Lateness::Days(1..)) {
                 let percent = round(policy.penalty_percent(lateness));
                 points = round(points * policy.kept_fraction(lateness));
                 let note = format!("{}, which costs {percent}%", attempt.describe_lateness());
-                self.calculation_steps
-                    .push(format!("{note}: {points} points"));
+                steps.push(format!("{note}: {points} points"));
                 notes.push(note);
             } else if lateness.is_late() {
                 notes.push(lateness.to_string());
             }
         } else {
-            self.calculation_steps
-                .push("No submission: 0 points".to_string());
+            steps.push("No submission: 0 points".to_string());
         }
         let tweak = round(record.tweak());
         if tweak != 0.0 {
             points = round((points + tweak).max(0.0));
             let note = format!("Autolab adds {tweak:+}");
-            self.calculation_steps
-                .push(format!("{note}: {points} points"));
+            steps.push(format!("{note}: {points} points"));
             notes.push(note);
         }
         if let Some(adjustment) = record.adjustment() {
             points = round((points + adjustment).max(0.0));
             let note = format!("adjusted by {adjustment:+}");
-            self.calculation_steps
-                .push(format!("Manually {note}: {points} points"));
+            steps.push(format!("Manually {note}: {points} points"));
             notes.push(note);
         }
         if scheme.scale != 1.0 {
             let full_marks = scheme.full_marks;
             let full_grade = round(full_marks * scheme.scale);
             let step = format!("Scaled so that {full_marks} points are worth {full_grade}");
-            self.calculation_steps.push(step);
+            steps.push(step);
         }
         if let Some(max_accepted_grade) = scheme
             .max_accepted_grade
             .filter(|max_accepted_grade| round(points * scheme.scale) > *max_accepted_grade)
         {
-            self.calculation_steps
-                .push(format!("Capped at the maximum of {max_accepted_grade}"));
+            steps.push(format!("Capped at the maximum of {max_accepted_grade}"));
         }
         self.points = Some(points);
         self.scaled_grade = Some(scheme.to_grade(points));

@@ -203,6 +203,6 @@ impl GradeReview<'_> {
     }
 
     fn after_penalty(&self, points: f64, attempt: &Attempt) -> f64 {
-        round(points * self.policy.kept_fraction(attempt.late_finding.lateness))
+        round(points * self.policy.kept_fraction(attempt.lateness()))
     }
 }

@@ -89,7 +89,7 @@ pub enum Decision {
 impl Attempt {
     /// Returns the upload's name, with its lateness if that is known.
     pub fn describe(&self) -> String {
-        match self.late_finding.lateness {
+        match self.lateness() {
             Lateness::Unknown => self.file.clone(),
             lateness => format!("{} ({lateness})", self.file),
         }
@@ -97,11 +97,20 @@ impl Attempt {
 
     /// Describes a late upload. If unknown days cannot affect the grade, the fewest are assumed.
     pub fn describe_lateness(&self) -> String {
-        let lateness = self.late_finding.lateness;
+        let lateness = self.lateness();
         match &self.corrected_days_late {
             Some(days) if days.line >= FIRST_TRIAL_LINE => format!("at least {lateness}"),
             _ => lateness.to_string(),
         }
+    }
+
+    /// Returns how late the upload is, after subtracting any extension.
+    pub fn lateness(&self) -> Lateness {
+        self.late_finding.lateness
+    }
+
+    pub fn is_late(&self) -> bool {
+        self.lateness().is_late()
     }
 
     pub fn serial(&self) -> u32 {

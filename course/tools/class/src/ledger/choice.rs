@@ -101,15 +101,14 @@ impl UploadChooser<'_> {
 
     fn check_lateness_is_known(&self, index: usize) -> Result<(), Doubt> {
         let attempt = &self.attempts[index];
-        match attempt.late_finding.lateness {
+        match attempt.lateness() {
             Lateness::Days(_) => Ok(()),
             _ => Err(Doubt::about_lateness(self.student, attempt, self.policy)),
         }
     }
 
     fn is_too_late(&self, index: usize) -> bool {
-        self.policy
-            .is_too_late(self.attempts[index].late_finding.lateness)
+        self.policy.is_too_late(self.attempts[index].lateness())
     }
 
     fn find_original(&self, index: usize) -> usize {
@@ -169,11 +168,8 @@ impl UploadChooser<'_> {
         }
 
         let mut on_time = accepted.clone();
-        on_time.retain(|&index| {
-            let original = self.find_original(index);
-            let is_late = |i: usize| self.attempts[i].late_finding.lateness.is_late();
-            !is_late(index) && !is_late(original)
-        });
+        let is_late = |index: usize| self.attempts[index].is_late();
+        on_time.retain(|&index| !is_late(self.find_original(index)) && !is_late(index));
         let choice = match self.options.rule {
             // Without a rule, the review of the grade asks if an earlier attempt earns more.
             None | Some(AttemptRule::Latest) => Choice::settled(self.find_latest(&accepted)?),
@@ -337,8 +333,7 @@ impl UploadChooser<'_> {
     /// Returns the tested candidate with the most points, and those points. In a tie, the oldest
     /// one with a known lateness wins, so a new upload that is no better changes nothing.
     fn find_best(&self, candidates: &[usize]) -> Option<(usize, f64)> {
-        let is_certain =
-            |i: usize| matches!(self.attempts[i].late_finding.lateness, Lateness::Days(_));
+        let is_certain = |i: usize| matches!(self.attempts[i].lateness(), Lateness::Days(_));
         let mut best: Option<(usize, f64)> = None;
         // The attempts are sorted newest first.
         for &index in candidates {
@@ -363,7 +358,7 @@ impl UploadChooser<'_> {
     }
 
     fn kept_fraction(&self, index: usize) -> f64 {
-        let lateness = self.attempts[index].late_finding.lateness;
+        let lateness = self.attempts[index].lateness();
         self.policy.kept_fraction(lateness)
     }
 

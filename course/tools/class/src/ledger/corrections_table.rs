@@ -76,26 +76,23 @@ impl CorrectionsTable {
         let Some(header_row) = table.rows.iter().position(is_header) else {
             bail!("it needs the header {}", COLUMN_NAMES.join(","));
         };
-        let mut seen = Vec::new();
-        for name in table.rows[header_row]
-            .iter()
-            .filter(|n| !n.trim().is_empty())
-        {
-            let Some(column) = recognize_column(name) else {
-                bail!(
-                    "{name:?} is not one of the columns {}. Call a column for yourself \"notes\".",
-                    COLUMN_NAMES.join(",")
-                );
-            };
-            let is_repeated = column != "notes" && seen.contains(&column);
-            ensure!(!is_repeated, "it has two {column:?} columns");
-            seen.push(column);
+        let mut columns = Vec::new();
+        for name in &table.rows[header_row] {
+            let column = recognize_column(name);
+            ensure!(
+                column.is_some() || name.trim().is_empty(),
+                "{name:?} is not one of the columns {}. Call a column for yourself \"notes\".",
+                COLUMN_NAMES.join(",")
+            );
+            if let Some(name) = column.filter(|name| *name != "notes") {
+                ensure!(!columns.contains(&column), "it has two {name:?} columns");
+            }
+            columns.push(column);
         }
-        let columns = table.rows[header_row].iter();
         Ok(CorrectionsTable {
-            columns: columns.map(|name| recognize_column(name)).collect(),
             table,
             header_row,
+            columns,
         })
     }
 

@@ -62,7 +62,7 @@ impl LatenessFinder<'_> {
                 .data
                 .policy
                 .days_after_due(attempt.submission.timestamp());
-            if attempt.late_finding.lateness == Lateness::Unknown
+            if attempt.lateness() == Lateness::Unknown
                 && let Some(status) = journal.shared_moodle_statuses.get(&attempt.serial())
             {
                 self.apply_stated_lateness(attempt, status.stated_lateness(self.data.policy));
@@ -362,7 +362,7 @@ impl LatenessFinder<'_> {
         extension: &Corrected<Extension>,
         stated: Option<StatedLateness>,
     ) {
-        let before = attempt.late_finding.lateness;
+        let before = attempt.lateness();
         let gives_no_time = match &extension.value {
             Extension::Days(days) => *days == 0,
             Extension::Until(until) => Some(until) < self.data.policy.deadline.as_ref(),
@@ -424,12 +424,10 @@ impl LatenessFinder<'_> {
 /// Marks an upload of unknown lateness as on time if the same account made a later one on time.
 /// Otherwise, the later uploads limit how late it can be.
 fn infer_lateness_from_order(attempts: &mut [Attempt]) {
-    for index in indexes_where(attempts, |one| {
-        one.late_finding.lateness == Lateness::Unknown
-    }) {
+    for index in indexes_where(attempts, |one| one.lateness() == Lateness::Unknown) {
         let attempt = &attempts[index];
         let is_later_and_on_time = |other: &Attempt| {
-            other.late_finding.lateness == Lateness::ON_TIME
+            other.lateness() == Lateness::ON_TIME
                 && other.corrected_days_late.is_none()
                 && other.submission.has_same_account(&attempt.submission)
                 && other.is_newer_than(attempt)

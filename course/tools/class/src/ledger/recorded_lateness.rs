@@ -37,7 +37,7 @@ impl AutolabFormula {
         let stated = read_from_total(export, student, policy).filter(|_| !is_outdated);
         let lateness = match (stated, latest) {
             (Some(stated), _) => Lateness::Days(stated.days),
-            (None, Some(latest)) => latest.late_finding.lateness,
+            (None, Some(latest)) => latest.lateness(),
             (None, None) if export.has_submission(student) => Lateness::Unknown,
             (None, None) => Lateness::ON_TIME,
         };

@@ -47,7 +47,7 @@ pub fn find_original(attempts: &[Attempt], index: usize, policy: &LatePolicy) ->
         return index;
     }
 
-    let lateness = attempt.late_finding.lateness;
+    let lateness = attempt.lateness();
     let may_be_late = policy.has_late_penalty && lateness != Lateness::ON_TIME;
     if !lateness.is_late() && !may_be_late {
         return index;
@@ -62,7 +62,7 @@ pub fn find_original(attempts: &[Attempt], index: usize, policy: &LatePolicy) ->
 }
 
 fn may_be_less_late(a: &Attempt, b: &Attempt) -> bool {
-    match (a.late_finding.lateness, b.late_finding.lateness) {
+    match (a.lateness(), b.lateness()) {
         (Lateness::Days(a), Lateness::Days(b)) => a < b,
         (_, Lateness::ON_TIME) => false,
         (Lateness::ON_TIME, _) => true,

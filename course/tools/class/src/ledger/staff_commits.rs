@@ -39,7 +39,7 @@ impl<'a> Staff<'a> {
                     .parent_authors
                     .iter()
                     .any(|author| self.0.contains(&**author))
-                && attempt.late_finding.lateness.is_late()
+                && attempt.is_late()
                 && attempt.verdict.is_none()
             {
                 attempt.decision = Decision::StaffCommit;

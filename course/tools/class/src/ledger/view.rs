@@ -53,7 +53,7 @@ pub fn format_table(ledger: &Ledger, policy: &LatePolicy) -> Vec<Row> {
             ]));
         }
         for attempt in &record.attempts {
-            let days_late = match attempt.late_finding.lateness {
+            let days_late = match attempt.lateness() {
                 Lateness::Days(days) => days.to_string(),
                 Lateness::LateByUnknownDays => "1 or more".to_string(),
                 Lateness::Unknown => "unknown".to_string(),
@@ -184,11 +184,7 @@ pub fn format_summary(
         let records = ledger.records.iter().filter(|record| is_match(record));
         records.map(|record| record.name.clone()).collect()
     };
-    let is_late = |record: &StudentRecord| {
-        record
-            .graded_attempt()
-            .is_some_and(|a| a.late_finding.lateness.is_late())
-    };
+    let is_late = |record: &StudentRecord| record.graded_attempt().is_some_and(Attempt::is_late);
     let has_no_time = |record: &StudentRecord| {
         policy.deadline.is_some()
             && record

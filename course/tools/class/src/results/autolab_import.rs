@@ -259,7 +259,7 @@ impl<'a> AutolabImport<'a> {
         let mut attempts = record.attempts.iter();
         let latest = attempts.find(|one| Some(one.upload_id) == latest_id);
         let lateness = match (latest, latest_id) {
-            (Some(latest), _) => latest.late_finding.lateness,
+            (Some(latest), _) => latest.lateness(),
             (None, Some(_)) => Lateness::Unknown,
             // The import creates an empty submission that is on time.
             (None, None) => Lateness::ON_TIME,

@@ -122,7 +122,7 @@ impl GradeReview<'_> {
             (None, Some(_)) => self.given.has_new_solution(self.record),
             // Missing work often gets a zero at the deadline.
             (None, None) => {
-                entered == 0.0 && graded.late_finding.lateness.is_late()
+                entered == 0.0 && graded.is_late()
                     || self.given.grade_book?.needs_grading(self.record.student)
             }
         };

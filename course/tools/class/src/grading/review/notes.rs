@@ -122,7 +122,7 @@ impl GradeReview<'_> {
 
     fn describe_unusual_upload(&self, graded: &Attempt) -> Option<String> {
         let upload = &graded.submission;
-        let lateness = graded.late_finding.lateness;
+        let lateness = graded.lateness();
         let remark = if self.policy.is_too_late(lateness) {
             let grade = self.given.scheme.to_grade(self.tests.points);
             format!("would earn {grade} if it were not {lateness}")

@@ -29,7 +29,7 @@ impl GradeReview<'_> {
 
     /// Returns whether `other` is newer than `graded`, and might count if it had a solution.
     fn would_replace(&self, other: &Attempt, graded: &Attempt) -> bool {
-        let lateness = other.late_finding.lateness;
+        let lateness = other.lateness();
         let is_eligible = matches!(other.decision, Decision::Unreadable | Decision::Superseded)
             && other.is_newer_than(graded)
             && !self.policy.is_too_late(lateness);
@@ -40,7 +40,7 @@ impl GradeReview<'_> {
         let is_allowed_by_rule = match self.record.rule {
             Some(AttemptRule::Best) => self.could_beat(other, self.unadjusted_points()),
             Some(AttemptRule::OnTime) if lateness.is_late() => {
-                graded.late_finding.lateness.is_late() || !self.tests.passes_first_test
+                graded.is_late() || !self.tests.passes_first_test
             }
             _ => true,
         };

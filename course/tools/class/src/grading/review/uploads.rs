@@ -149,8 +149,8 @@ impl GradeReview<'_> {
             }
             let name = &partner.name;
             if let Some(graded) = graded.filter(|one| one.upload_id == other.upload_id) {
-                if let own @ Lateness::Days(own_days) = graded.late_finding.lateness
-                    && let theirs @ Lateness::Days(their_days) = other.late_finding.lateness
+                if let own @ Lateness::Days(own_days) = graded.lateness()
+                    && let theirs @ Lateness::Days(their_days) = other.lateness()
                     && own_days > their_days
                 {
                     let fact = format!(
@@ -221,8 +221,8 @@ impl GradeReview<'_> {
         match self.record.rule {
             None | Some(AttemptRule::Best) => false,
             Some(AttemptRule::Latest) => attempts.any(|newer| self.replaces(newer, other)),
-            Some(AttemptRule::OnTime) if was_set_aside && !is_late(other) => {
-                attempts.any(|newer| !is_late(newer) && self.replaces(newer, other))
+            Some(AttemptRule::OnTime) if was_set_aside && !other.is_late() => {
+                attempts.any(|newer| !newer.is_late() && self.replaces(newer, other))
             }
             Some(AttemptRule::OnTime) => self.is_last_real_attempt_in_time(graded),
         }
@@ -230,12 +230,12 @@ impl GradeReview<'_> {
 
     fn is_last_real_attempt_in_time(&self, graded: &Attempt) -> bool {
         let is_later_solution_in_time = |newer: &Attempt| {
-            !is_late(newer)
+            !newer.is_late()
                 && self.replaces(newer, graded)
                 && !newer.has_same_code(graded)
-                && !self.find_original(newer).is_some_and(is_late)
+                && !self.find_original(newer).is_some_and(Attempt::is_late)
         };
-        !is_late(graded)
+        !graded.is_late()
             && self.tests.passes_first_test
             && !self.record.attempts.iter().any(is_later_solution_in_time)
     }
@@ -244,7 +244,7 @@ impl GradeReview<'_> {
     fn replaces(&self, newer: &Attempt, older: &Attempt) -> bool {
         let is_accepted = !is_withdrawn(newer)
             && newer.decision != Decision::StaffCommit
-            && !self.policy.is_too_late(newer.late_finding.lateness);
+            && !self.policy.is_too_late(newer.lateness());
         newer.is_newer_than(older)
             && is_accepted
             && self.may_have_code(newer)
@@ -260,10 +260,6 @@ impl GradeReview<'_> {
         let is_original = |one: &Attempt| older.is_newer_than(one) && one.has_same_code(newer);
         older.decision == Decision::OtherBranch && self.record.attempts.iter().any(is_original)
     }
-}
-
-fn is_late(attempt: &Attempt) -> bool {
-    attempt.late_finding.lateness.is_late()
 }
 
 /// Returns the line of `corrections.csv` that chooses `attempt` for grading, if any.
