@@ -11,18 +11,13 @@ use serde_json::{Map, json};
 
 const PROBLEMS: [&str; 2] = ["01 initial election", "02 election after network failure"];
 
-const LATE_RULE_ARGS: [&str; 5] = [
-    "--due",
-    "2026-12-01 23:59",
-    "--time-zone",
-    "America/New_York",
-    "--late-rule",
-];
+const DUE_ARGS: &str = "--due '2026-12-01 23:59' --time-zone America/New_York";
+const LATE_RULE_ARGS: &str = "--due '2026-12-01 23:59' --time-zone America/New_York --late-rule";
 
 /// Formats a time that is `seconds` after the deadline as Autolab exports it.
 fn export_time(seconds: i64) -> String {
-    let zone = TimeZone::get(LATE_RULE_ARGS[3]).unwrap();
-    let deadline = parse_deadline(LATE_RULE_ARGS[1], &zone).unwrap();
+    let zone = TimeZone::get("America/New_York").unwrap();
+    let deadline = parse_deadline("2026-12-01 23:59", &zone).unwrap();
     let time = deadline.checked_add(SignedDuration::from_secs(seconds));
     time.unwrap().strftime("%Y-%m-%d %H:%M:%S %z").to_string()
 }
@@ -67,7 +62,7 @@ fn assert_caveat(output: &str, phrase: &str, names: &str) {
 
 fn write_corrections(class: &TestClass, lines: &str) {
     if !class.path("results").exists() {
-        class.run(&["--list"]).unwrap();
+        class.run("--list").unwrap();
     }
     class.write_corrections(format!(
         "student,adjustment,excused,extension,days late,confirmed\n{lines}"
@@ -96,7 +91,7 @@ fn the_imported_scores_leave_the_penalty_to_autolab_and_make_up_for_any_differen
         &[(PROBLEMS[0], 5.0), (PROBLEMS[1], 5.0)],
     );
     write_corrections(&class, "c,1\nd,-7.5\nf,2\nh,,,,2\n");
-    let output = class.run(&LATE_RULE_ARGS).unwrap();
+    let output = class.run(LATE_RULE_ARGS).unwrap();
     assert_eq!(class.points(), ["10", "9", "9", "2.5", "0", "2", "", "8"]);
     // Autolab deducts 10% from b's row and 20% from c's, and takes h's to be on time.
     assert_eq!(
@@ -116,7 +111,7 @@ fn without_the_late_rule_only_autolab_deducts() {
     submit(&class, "a", 1, [5.0, 0.0]);
     submit(&class, "b", 1, [5.0, 0.0]);
     write_corrections(&class, "a,5\nb,5\n");
-    let output = class.run(&LATE_RULE_ARGS[..4]).unwrap();
+    let output = class.run(DUE_ARGS).unwrap();
     let file = class.read_result("autolab.csv");
     assert_eq!(file, "a@x.edu,5,5\nb@x.edu,5,5\n");
     assert_caveat(&output, "also scales the adjustment", "b Doe");
@@ -133,7 +128,7 @@ fn only_a_correction_changes_the_grade_type() {
         ("a,,no\nb,,no\n", "a@x.edu,5,5,normal\nb@x.edu,,,normal\n"),
     ] {
         write_corrections(&class, lines);
-        class.run(&[]).unwrap();
+        class.run("").unwrap();
         let file = class.read_result("autolab.csv");
         assert_eq!(file, format!("{expected}c@x.edu,5,5\n"));
     }
@@ -159,10 +154,8 @@ fn each_score_reaches_its_problem_when_only_some_tests_run() {
         submit_file(&class, "a@x.edu_1_raft.rs", &scores);
         submit_file(&class, "b@x.edu_1_raft.rs", &scores);
         write_corrections(&class, "b@x.edu,,yes\n");
-        let selection = format!("{regular},{extra}");
-        let args = [
-            "--out", "@results", "--", "--part", "2", "--tests", &selection, "--extra", policy,
-        ];
+        let args =
+            format!("--out @results -- --part 2 --tests '{regular},{extra}' --extra {policy}");
         let output = class.run_exactly(&args).unwrap();
 
         let no_cells = ",".repeat(cells.len());
@@ -179,14 +172,14 @@ fn the_grade_export_decides_which_problems_there_are() {
     let problems = ["style", PROBLEMS[1], PROBLEMS[0]];
     let class = create_class(&problems, &[("a", Some(0))]);
     submit(&class, "a", 1, [1.0, 2.0]);
-    assert!(!class.run(&[]).unwrap().contains("It assumes"));
+    assert!(!class.run("").unwrap().contains("It assumes"));
     assert_eq!(class.read_result("autolab.csv"), "a@x.edu,,2,1\n");
 
     class.write(
         "roster.csv",
         export_header(&PROBLEMS[..1]) + ",a@x.edu,,,a,Doe,A,1\n",
     );
-    let (output, result) = class.run_capturing_output(&class.add_usual_args(&[]));
+    let (output, result) = class.try_run("");
     assert_contains(&output, "Missing problems: 02 election");
     assert_contains(&result.unwrap_err(), "cannot be imported");
     assert!(class.imports().is_empty());
@@ -198,12 +191,12 @@ fn the_time_belongs_to_the_highest_version() {
     let class = create_class(&PROBLEMS, &[("a", Some(4 * DAY + HOUR))]);
     submit(&class, "a", 9, [5.0, 0.0]);
     submit(&class, "a", 10, [5.0, 5.0]);
-    class.run_expecting_question(&LATE_RULE_ARGS, "_9_raft.rs is possibly late");
+    class.run_expecting_question(LATE_RULE_ARGS, "_9_raft.rs is possibly late");
     assert_eq!(class.days_late(), ["5", "unknown", "unknown"]);
     assert!(!class.path("results/autolab.csv").exists());
 
     class.write_corrections("file,days late\na@x.edu_9_raft.rs,0\n");
-    let output = class.run(&["--attempt", "latest"]).unwrap();
+    let output = class.run("--attempt latest").unwrap();
     assert_eq!(class.points(), ["5"]);
     // Autolab deducts 50%, because version 10 is five days late.
     assert_eq!(class.read_result("autolab.csv"), "a@x.edu,5,5\n");
@@ -229,7 +222,7 @@ fn autolabs_extensions_and_tweaks_count_once() {
         let class = TestClass::new(&(export_header(&PROBLEMS) + &row));
         submit(&class, "a", 1, [5.0, 5.0]);
         write_corrections(&class, correction);
-        class.run_expecting_points(&LATE_RULE_ARGS, &[points]);
+        class.run_expecting_points(LATE_RULE_ARGS, &[points]);
         assert_eq!(
             class.read_result("autolab.csv"),
             format!("a@x.edu,{scores}\n")
@@ -250,7 +243,7 @@ fn an_export_with_moved_columns_keeps_its_extensions() {
         }
         let class = TestClass::new(&roster);
         submit(&class, "a", 1, [5.0, 5.0]);
-        class.run(&LATE_RULE_ARGS).unwrap();
+        class.run(LATE_RULE_ARGS).unwrap();
         assert_eq!(class.points(), ["10"], "{roster}");
         assert_eq!(class.read_result("autolab.csv"), "a@x.edu,5,5\n");
     }
@@ -273,7 +266,7 @@ fn the_export_is_read_with_its_offsets_grade_types_and_entities() {
         for login in ["a", "b", "c", "d"] {
             submit(&class, login, 1, [5.0, 5.0]);
         }
-        let output = class.run(&LATE_RULE_ARGS[..4]).unwrap();
+        let output = class.run(DUE_ARGS).unwrap();
         assert_eq!(class.days_late(), ["0", "1", "unknown", "0"]);
         assert_eq!(class.points(), ["0", "10", "10", ""]);
         assert_contains(&class.read_result("ledger.csv"), "line 4 of the roster has");
@@ -285,7 +278,7 @@ fn the_export_is_read_with_its_offsets_grade_types_and_entities() {
 fn a_reassigned_file_does_not_give_its_scores_to_the_uploader() {
     let class = TestClass::new("Name,Login\nAnna Bell,abell\n");
     submit(&class, "other", 1, [5.0, 5.0]);
-    let output = class.run(&["--is", "other@x.edu_1_raft.rs=abell"]).unwrap();
+    let output = class.run("--is other@x.edu_1_raft.rs=abell").unwrap();
     assert!(!class.path("results/autolab.csv").exists());
     assert_caveat(&output, "enter them by hand", "Anna Bell");
 }
@@ -299,15 +292,13 @@ fn the_file_to_import_restores_a_score_that_a_new_upload_replaced() {
     };
     let class = TestClass::new(&export(2, 5));
     submit(&class, "a", 1, [5.0, 5.0]);
-    class
-        .run(&["--attempt", "best", "--due", "2026-12-02"])
-        .unwrap();
+    class.run("--attempt best --due 2026-12-02").unwrap();
     assert!(class.imports().is_empty());
     submit(&class, "a", 2, [0.0, 0.0]);
     // At first, the export still describes the previous upload.
     for roster in [export(2, 5), export(1, 0)] {
         class.write("roster.csv", roster);
-        class.run(&[]).unwrap();
+        class.run("").unwrap();
         assert_eq!(class.read_result("imports/1-autolab.csv"), "a@x.edu,5,5\n");
     }
 }
@@ -318,11 +309,11 @@ fn the_empty_submission_that_an_import_created_raises_no_question() {
         let class = create_class(&PROBLEMS, &[("a", Some(0)), ("b", None)]);
         submit(&class, "a", 1, [5.0, 5.0]);
         write_corrections(&class, "b,0\n");
-        class.run(&LATE_RULE_ARGS).unwrap();
+        class.run(LATE_RULE_ARGS).unwrap();
         let students = [("a", Some(0)), ("b", Some(seconds))];
         let later = create_class(&PROBLEMS, &students);
         class.write("roster.csv", later.read("roster.csv"));
-        assert_eq!(class.run(&[]).is_ok(), is_ours, "{seconds}");
+        assert_eq!(class.run("").is_ok(), is_ours, "{seconds}");
     }
 }
 
@@ -334,7 +325,7 @@ fn the_selected_copy_replaces_the_autograders_score_for_the_first_copy() {
     let copies = pack(&[("lab2/raft.rs", "//"), ("work/raft.rs", "/////")]);
     class.write("handins/a@x.edu_1_lab2-handin.tar", copies);
     let better = "\"work\" counts, then a Doe gets 5";
-    let output = class.run_expecting_question(&LATE_RULE_ARGS, better);
+    let output = class.run_expecting_question(LATE_RULE_ARGS, better);
     class.answer(&output, better);
-    class.run_expecting_points(&[], &["5"]);
+    class.run_expecting_points("", &["5"]);
 }

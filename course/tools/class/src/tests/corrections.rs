@@ -6,7 +6,7 @@ fn graded_class() -> TestClass {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_to_blackboard("abell", "2026-12-01-20-00-00", 10);
     class.submit_to_blackboard("bcole", "2026-12-03-10-00-00", 5);
-    class.run_expecting_points(&["--due", "2026-12-01", "--late-rule"], &["10", "4"]);
+    class.run_expecting_points("--due 2026-12-01 --late-rule", &["10", "4"]);
     class
 }
 
@@ -15,29 +15,30 @@ fn a_later_assignment_replaces_an_earlier_one() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit("abell/raft.rs", 5);
     class.submit("x/raft.rs", 1);
-    assert_contains(&class.run(&[]).unwrap_err(), "Corrections needed");
+    assert_contains(&class.run("").unwrap_err(), "Corrections needed");
     class.run_expecting_question(
-        &["--is", "x=Anna Bell"],
+        "--is 'x=Anna Bell'",
         "If abell counts, then Anna Bell gets 5",
     );
     class.confirm("abell", "1");
-    class.run_expecting_points(&[], &["1", ""]);
+    class.run_expecting_points("", &["1", ""]);
     let process = class.grader_process_line("Anna Bell");
 
-    class.run_expecting_points(&["--is", "x=Ben Cole"], &["5", "1"]);
+    class.run_expecting_points("--is 'x=Ben Cole'", &["5", "1"]);
     assert_eq!(class.grader_process_line("Ben Cole"), process);
 
-    class.run_expecting_points(&["--is", "x=abell", "--is", "x=bcole"], &["1", "1"]);
-    class.run_expecting_points(&["--is", "x=nobody"], &["5", ""]);
+    class.run_expecting_points("--is x=abell --is x=bcole", &["1", "1"]);
+    class.run_expecting_points("--is x=nobody", &["5", ""]);
     assert!(!class.path("results/Ben Cole.txt").exists());
 }
 
 #[test]
 fn an_invalid_assignment_is_not_saved() {
-    let class = TestClass::with_files(TWO_STUDENT_ROSTER, &["x.tar"]).after_listing(&[]);
+    let class = TestClass::with_files(TWO_STUDENT_ROSTER, &["x.tar"]).after_listing("");
     let before = class.read_result("corrections.csv");
     for assignment in ["x.tar", "y.tar=Anna Bell", "x.tar=Anna", "x.tar="] {
-        assert_contains(&class.run(&["--is", assignment]).unwrap_err(), "--is");
+        let error = class.run(&format!("--is '{assignment}'")).unwrap_err();
+        assert_contains(&error, "--is");
         assert_eq!(class.read_result("corrections.csv"), before);
     }
 }
@@ -45,9 +46,7 @@ fn an_invalid_assignment_is_not_saved() {
 #[test]
 fn file_names_do_not_become_formulas() {
     let class = TestClass::with_files(TWO_STUDENT_ROSTER, &["=1+1.tar"]);
-    let class = class
-        .after_listing(&["--is", "=1+1.tar=abell"])
-        .after_listing(&[]);
+    let class = class.after_listing("--is =1+1.tar=abell").after_listing("");
     assert_contains(&class.read_result("corrections.csv"), "abell,'=1+1.tar");
     assert_eq!(class.counted_files(), ["'=1+1.tar", ""]);
 }
@@ -71,7 +70,7 @@ fn corrections_change_grades_without_regrading() {
         class.write_corrections(format!("{header}\n{lines}\n"));
         // The cases are independent, so none is compared with the grade before it.
         class.write("results/given-grades.json", "{}");
-        class.run(&[]).unwrap();
+        class.run("").unwrap();
         assert_eq!(class.points(), ["10", points], "{lines}");
         assert_eq!(class.grader_process_line("Ben Cole"), process);
     }
@@ -88,8 +87,8 @@ fn the_file_is_read_as_spreadsheets_save_it() {
     for bytes in [text.into(), format!("\u{feff}sep=;\n{text}").into(), utf16] {
         class.write_corrections(bytes);
         let file = "Lab_abell_attempt_2026-12-01-20-00-00_raft.rs";
-        class.run(&["--is", &format!("{file}=abell")]).unwrap();
-        class.run_expecting_points(&[], &["10", "2.5"]);
+        class.run(&format!("--is {file}=abell")).unwrap();
+        class.run_expecting_points("", &["10", "2.5"]);
     }
 }
 
@@ -112,6 +111,6 @@ fn mistakes_in_the_file_stop_the_run_and_name_the_line() {
         ("bcole,2", "needs the header"),
     ] {
         class.write_corrections(csv);
-        assert_contains(&class.run(&[]).unwrap_err(), message);
+        assert_contains(&class.run("").unwrap_err(), message);
     }
 }

@@ -37,7 +37,6 @@ use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::OsString;
 use std::{env, fs, thread};
 use world::{DEADLINE, HOUR, Person, Policy, Team, Upload, UploadKind};
 
@@ -77,7 +76,7 @@ struct GradingSession<'a> {
     teams: Vec<Team>,
     counts: &'a mut OutcomeCounts,
     /// The options after `--`.
-    grader_args: Vec<String>,
+    grader_args: String,
     /// The questions whose answers have been pasted, so that a repeated one is skipped.
     checked_questions: BTreeSet<String>,
 }
@@ -104,20 +103,10 @@ impl<'a> GradingSession<'a> {
         counts: &'a mut OutcomeCounts,
         rng: &mut SmallRng,
     ) -> GradingSession<'a> {
-        let class = TestClass::new("");
-        let workspace = class.path("").display().to_string();
-        let grader_args = [
-            "--part",
-            "2B",
-            "--points",
-            TEST_POINTS,
-            "--workspace",
-            &workspace,
-        ];
         let mut session = GradingSession {
             seed,
-            grader_args: grader_args.map(str::to_string).into(),
-            class,
+            grader_args: format!("--part 2B --points {TEST_POINTS} --workspace @"),
+            class: TestClass::new(""),
             teams: Team::invent_class(system, rng),
             counts,
             checked_questions: BTreeSet::new(),
@@ -138,12 +127,11 @@ impl<'a> GradingSession<'a> {
     /// Lists the class with all of its settings, and stores the results of all its solutions.
     fn create_results_folder(&mut self) {
         let policy = self.teams[0].policy;
-        let percent = policy.percent_per_day.to_string();
-        let days = policy.max_days.to_string();
-        let mut args = vec!["--roster", "@roster.csv", "--list"];
-        args.extend(["--late-percent", &percent, "--late-days", &days]);
-        args.extend(["--due", DEADLINE, "--time-zone", "UTC"]);
-        self.run(&args);
+        self.run(&format!(
+            "--roster @roster.csv --list --late-percent {} --late-days {} --due '{DEADLINE}' \
+             --time-zone UTC",
+            policy.percent_per_day, policy.max_days
+        ));
         self.store_test_results(self.teams.iter().flat_map(|team| &team.uploads));
     }
 
@@ -161,7 +149,7 @@ impl<'a> GradingSession<'a> {
         if rng.random_bool(0.5) {
             let output = session.grade();
             instructor.answer(&session.class, &mut session.teams, &output);
-            session.run(&["--list"]);
+            session.run("--list");
         }
         instructor.write_corrections(&session.class, &mut session.teams);
         if rng.random_bool(0.5) {
@@ -180,7 +168,7 @@ impl<'a> GradingSession<'a> {
         instructor.reconsider(&mut session.teams);
         if rng.random_bool(0.5) {
             if rng.random_bool(0.5) {
-                session.run(&["--list"]);
+                session.run("--list");
             } else {
                 session.grade();
             }
@@ -216,7 +204,7 @@ impl<'a> GradingSession<'a> {
             lines.retain(|line| !line.ends_with("\","));
             self.class.write_corrections(lines.join("\n"));
             sabotage::POSITION.set(Some(position + self.seed as usize));
-            let (output, _) = self.run(&[]);
+            let (output, _) = self.run("");
             sabotage::POSITION.set(None);
             let mut all_points = self.class.points().into_iter();
             for team in &self.teams {
@@ -241,8 +229,8 @@ impl<'a> GradingSession<'a> {
     fn check_update_changes_nothing(&mut self, before: Vec<String>) {
         self.class.write("raft/tests/test_test.rs", "// changed");
         self.class.write(".release", "newer");
-        self.grader_args.extend(["--broken".into(), "50".into()]);
-        let (_, has_succeeded) = self.run(&[]);
+        self.grader_args += " --broken 50";
+        let (_, has_succeeded) = self.run("");
         assert!(has_succeeded);
         assert_eq!(self.class.points(), before);
         self.counts.unchanged_grades += before.len();
@@ -287,7 +275,7 @@ impl<'a> GradingSession<'a> {
         self.store_test_results(uploads.filter(|upload| upload.time > now));
         downloads.fetch_files(&self.class, &mut self.teams, now + 2 * HOUR);
         downloads.fetch_roster(&self.class, &mut self.teams, now + 2 * HOUR);
-        self.run(&[]);
+        self.run("");
         for (points, expected) in self.class.points().into_iter().zip(expected) {
             if let Some(expected) = expected {
                 assert_eq!(points, expected);
@@ -320,7 +308,7 @@ impl<'a> GradingSession<'a> {
 
     /// Stores a result for each of the `uploads`, so that no run starts the grader.
     fn store_test_results<'u>(&self, uploads: impl Iterator<Item = &'u Upload>) {
-        let args: Vec<OsString> = self.grader_args.iter().map(OsString::from).collect();
+        let args = self.class.split_words(&self.grader_args);
         let options = parse_options(&args)
             .unwrap()
             .with_rubric(crate::course::rubric());
@@ -351,15 +339,10 @@ impl<'a> GradingSession<'a> {
     }
 
     /// Returns the output of a run, and whether it succeeded.
-    fn run(&mut self, args: &[&str]) -> (String, bool) {
-        let rule = self.teams[0]
-            .policy
-            .rule
-            .map(|rule| format!("--attempt={rule}"));
-        let mut all = [&["--out", "@results"], args].concat();
-        all.extend(rule.as_deref());
-        all.push("--");
-        all.extend(self.grader_args.iter().map(String::as_str));
+    fn run(&mut self, args: &str) -> (String, bool) {
+        let rule = self.teams[0].policy.rule;
+        let rule = rule.map_or(String::new(), |rule| format!("--attempt={rule}"));
+        let all = format!("--out @results {args} {rule} -- {}", self.grader_args);
         let (output, result) = self.class.run_capturing_output(&all);
         assert!(!output.contains("Building"), "a stored result was not used");
         // An adjustment can raise a grade above Moodle's maximum, which is no question.
@@ -373,7 +356,7 @@ impl<'a> GradingSession<'a> {
 
     /// Grades the class, compares each grade with the truth, and returns the output.
     fn grade(&mut self) -> String {
-        let (output, has_succeeded) = self.run(&[]);
+        let (output, has_succeeded) = self.run("");
         let mut rows = self.class.rows("grades.csv").into_iter();
         let mut scores = self.class.rows("scores.csv").into_iter();
         let mut has_questions = false;

@@ -9,7 +9,7 @@ use std::fs;
 
 fn students(files: &[impl AsRef<str>]) -> Vec<String> {
     TestClass::with_files("", files)
-        .after_listing(&[])
+        .after_listing("")
         .students()
 }
 
@@ -83,11 +83,11 @@ fn the_members_of_a_canvas_group_may_share_a_file_number() {
     let class = TestClass::new("Name,ID\nAnna Bell,1\nBen Cole,2\n");
     class.submit("bellanna_1_700_raft.rs", 5);
     class.submit("coleben_LATE_2_700_raft.rs", 5);
-    class.run_expecting_points(&[], &["5", "5"]);
+    class.run_expecting_points("", &["5", "5"]);
     assert_eq!(class.days_late(), ["0", "1 or more"]);
     // Ben changed his name before the next download.
     class.submit("colebenny_LATE_2_700_raft.rs", 5);
-    class.run(&["--list"]).unwrap();
+    class.run("--list").unwrap();
     assert_eq!(class.days_late()[0], "0");
 
     let with_year = Vec::from_iter((10..21).map(|id| format!("ek_{id}_2026_lab3.tar")));
@@ -103,7 +103,7 @@ fn the_name_of_a_canvas_group_may_end_in_a_number() {
         class.submit("bellanna_1_699_2026_raft.rs", 1);
         class.submit(&format!("{name}_202_700_raft.rs"), 7);
         class.submit(&format!("{name}_202_701_raft.rs"), 5);
-        class.run_expecting_points(&["--attempt", "latest"], &["1", "5", "5"]);
+        class.run_expecting_points("--attempt latest", &["1", "5", "5"]);
     }
 }
 
@@ -121,7 +121,7 @@ fn reading_files_piece_by_piece_does_not_change_their_hash() {
 fn brightspace_is_told_to_accept_extra_credit() {
     let header = "Username,Lab 3A Points Grade <Numeric MaxPoints:45>,End-of-Line Indicator";
     let class = TestClass::with_files(&format!("{header}\n#abell,,#\n"), &["abell.tar"]);
-    let list = |args: &str| class.run_exactly(&Vec::from_iter(args.split(' '))).unwrap();
+    let list = |args: &str| class.run_exactly(args).unwrap();
     let output = list("--roster @roster.csv --list -- --part 3A");
     assert_contains(&output, "Can Exceed");
     let output = list("--roster @roster.csv --list --out-of 45 -- --part 3A");
@@ -131,7 +131,7 @@ fn brightspace_is_told_to_accept_extra_credit() {
 #[test]
 fn a_student_named_late_is_not_a_late_folder() {
     let files = ["Anna Late/solution.tar", "Ben Ek/solution.tar"];
-    let class = TestClass::with_files("", &files).after_listing(&[]);
+    let class = TestClass::with_files("", &files).after_listing("");
     assert_eq!(class.students(), ["Anna Late", "Ben Ek"]);
     assert_eq!(class.days_late(), ["unknown"; 2]);
 }
@@ -145,14 +145,14 @@ fn the_last_ilias_upload_counts_and_its_prefix_marks_it_late() {
     class.submit("Bell_Anna_abell_1001/Late Submission - notes.pdf", 0);
     class.submit("Cole_Ben_bcole_1002/raft.rs", 4);
     class.submit("Cole_Ben_bcole_1002/Late Submission - raft (2).rs", 10);
-    assert!(class.run(&["--late-rule"]).is_err());
+    assert!(class.run("--late-rule").is_err());
     assert_eq!(class.points(), ["3", ""]);
     class.write_corrections("student,days late\nbcole,1\n");
-    class.run_expecting_points(&[], &["3", "9"]);
+    class.run_expecting_points("", &["3", "9"]);
     assert_eq!(class.read_result("sources/Ben Cole/raft.rs").len(), 10);
 
     let files = ["Bell_Anna_abell_1001/Remise tardive - lab3.tar"];
-    let class = TestClass::with_files(TWO_STUDENT_ROSTER, &files).after_listing(&[]);
+    let class = TestClass::with_files(TWO_STUDENT_ROSTER, &files).after_listing("");
     assert_eq!(class.days_late(), ["unknown", ""]);
 }
 
@@ -161,14 +161,14 @@ fn an_ilias_team_shares_its_uploads() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit("Lab/Team 12/Bell_Anna_abell_1001/raft.rs", 5);
     fs::create_dir(class.path("handins/Lab/Team 12/Cole_Ben_bcole_1002")).unwrap();
-    class.run_expecting_points(&[], &["5", "5"]);
+    class.run_expecting_points("", &["5", "5"]);
 
     // The export does not show which member uploaded last.
     class.submit("Lab/Team 12/Cole_Ben_bcole_1002/raft.rs", 7);
-    assert!(class.run(&[]).is_err());
+    assert!(class.run("").is_err());
     assert_eq!(class.points(), ["", ""]);
     let choice = "Lab/Team 12/Bell_Anna_abell_1001/raft.rs=Anna Bell + Ben Cole";
-    class.run_expecting_points(&["--is", choice], &["5", "5"]);
+    class.run_expecting_points(&format!("--is '{choice}'"), &["5", "5"]);
 }
 
 #[test]
@@ -182,10 +182,10 @@ fn submittys_git_submissions_are_in_the_checkout_folder() {
     }
     class.submit("checkout/abell/1/raft/src/raft.rs", 5);
     class.submit("checkout/abell/2/raft/src/raft.rs", 6);
-    assert!(class.run(&[]).is_err());
+    assert!(class.run("").is_err());
     assert_eq!(class.points(), ["5", ""]);
     class.submit("checkout/bcole/1/raft/src/raft.rs", 7);
-    class.run_expecting_points(&[], &["5", "7"]);
+    class.run_expecting_points("", &["5", "7"]);
 }
 
 #[test]
@@ -198,10 +198,10 @@ fn gradescopes_metadata_is_read_as_yaml() {
         :created_at: &1 2026-12-01 10:00:00 Z\r\nsubmission_2:\r\n  :submitters:\r\n  \
         - :email: >-\r\n      a@x.edu\r\n  :created_at: 2026-12-02 10:00:00.5 -08:00\r\n";
     class.write("handins/submission_metadata.yml", metadata);
-    let class = class.after_listing(&[]);
+    let class = class.after_listing("");
     assert_eq!(class.counted_files(), ["submission_2", "submission_1"]);
     class.write("handins/submission_metadata.yml", "submission_1: [");
-    assert_contains(&class.run(&[]).unwrap_err(), "is damaged");
+    assert_contains(&class.run("").unwrap_err(), "is damaged");
 }
 
 #[test]
@@ -214,7 +214,6 @@ fn an_upload_keeps_its_author_after_gradescopes_metadata_drops_it() {
              ':created_at': 2026-12-01 1{number}:00:00 Z}}"
         );
         class.write("handins/submission_metadata.yml", metadata);
-        class.run(&[]).unwrap();
-        assert_eq!(class.points(), [points.to_string()]);
+        class.run_expecting_points("", &[&points.to_string()]);
     }
 }

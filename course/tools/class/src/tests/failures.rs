@@ -6,7 +6,7 @@ use signal_hook::consts::SIGINT;
 use std::fs;
 use std::io::{self, ErrorKind, Write};
 
-const TWO_JOBS_ARGS: [&str; 7] = ["--out", "@results", "--jobs", "2", "--", "--part", "2A"];
+const TWO_JOBS_ARGS: &str = "--out @results --jobs 2 -- --part 2A";
 
 /// A script that keeps the stub grader busy for up to 20 s the first time that it runs. On
 /// `SIGTERM`, it takes a moment to clean up, and then prints a score of zero.
@@ -31,7 +31,7 @@ fn class_with_busy_grader(commands: &str) -> TestClass {
 fn assert_stopped_cleanly_and_resumes(class: &TestClass) {
     assert!(class.path("once").exists() && !class.path("busy").exists());
     assert_eq!(class.points()[0], "");
-    class.run_exactly(&TWO_JOBS_ARGS).unwrap();
+    class.run_exactly(TWO_JOBS_ARGS).unwrap();
     assert_eq!(class.points(), ["7", "3"]);
 }
 
@@ -51,11 +51,11 @@ fn a_grader_that_fails_gives_no_grade_and_is_run_again() {
         let class = TestClass::new("");
         let commands = format!(r#"points=7; if mkdir "$class/once"; then {failure}; fi"#);
         class.submit_script("anna/raft.rs", &commands);
-        assert_contains(&class.run(&[]).unwrap_err(), "The grader failed on 1");
+        assert_contains(&class.run("").unwrap_err(), "The grader failed on 1");
         assert_eq!(class.points(), [""], "{failure}");
         assert_contains(&class.read_result("scores.csv"), reason);
         assert!(class.stored_logs().is_empty(), "{failure}");
-        class.run_expecting_points(&[], &["7"]);
+        class.run_expecting_points("", &["7"]);
     }
 }
 
@@ -68,7 +68,7 @@ fn a_signal_stops_the_graders_and_discards_their_output() {
     {
         let class = class_with_busy_grader(&format!("kill -{signal} $PPID"));
         let shutdown = Shutdown::on_signals().unwrap();
-        let result = class.run_with(&TWO_JOBS_ARGS, &mut io::sink(), &shutdown);
+        let result = class.run_with(TWO_JOBS_ARGS, &mut io::sink(), &shutdown);
         assert_contains(&result.unwrap_err(), "interrupted");
         assert_stopped_cleanly_and_resumes(&class);
     }
@@ -93,11 +93,7 @@ impl Write for ClosingPipe {
 #[test]
 fn a_closed_pipe_stops_the_graders_and_keeps_the_finished_result() {
     let class = class_with_busy_grader("true");
-    let result = class.run_with(
-        &TWO_JOBS_ARGS,
-        &mut ClosingPipe("ben"),
-        &Shutdown::default(),
-    );
+    let result = class.run_with(TWO_JOBS_ARGS, &mut ClosingPipe("ben"), &Shutdown::default());
     assert_contains(&result.unwrap_err(), "cannot write to its output");
     assert_eq!(class.points(), ["", "3"]);
     let process = class.grader_process_line("ben");
@@ -108,24 +104,24 @@ fn a_closed_pipe_stops_the_graders_and_keeps_the_finished_result() {
 #[test]
 fn changed_grades_that_were_not_printed_are_listed_again() {
     let class = TestClass::with_files("", &["anna/raft.rs"]);
-    class.run(&[]).unwrap();
+    class.run("").unwrap();
     class.submit("anna/raft.rs", 4);
-    let result = class.run_with(&TWO_JOBS_ARGS, &mut ClosingPipe("->"), &Shutdown::default());
+    let result = class.run_with(TWO_JOBS_ARGS, &mut ClosingPipe("->"), &Shutdown::default());
     assert!(result.is_err());
-    assert_contains(&class.run(&[]).unwrap(), "anna: 0 -> 4");
+    assert_contains(&class.run("").unwrap(), "anna: 0 -> 4");
 }
 
 #[test]
 fn a_truncated_result_is_not_reused() {
     let class = TestClass::new("");
     class.submit("anna/raft.rs", 10);
-    class.run(&[]).unwrap();
+    class.run("").unwrap();
     let path = class.stored_logs().remove(0);
     for missing_bytes in [2, 3, 4, 22, 30] {
         let log = fs::read(&path).unwrap();
         fs::write(&path, &log[..log.len() - missing_bytes]).unwrap();
         let process = class.grader_process_line("anna");
-        class.run(&[]).unwrap();
+        class.run("").unwrap();
         assert_ne!(class.grader_process_line("anna"), process);
         assert_eq!(class.points(), ["10"]);
     }
@@ -143,14 +139,12 @@ fn jobs_that_run_at_the_same_time_have_different_work_folders() {
         let command = class.grader_process_line(student);
         std::path::PathBuf::from(command.rsplit_once("--work ").unwrap().1)
     };
-    let args = [&TWO_JOBS_ARGS[..], &["--work", "@work"]].concat();
+    let args = format!("{TWO_JOBS_ARGS} --work @work");
     class.run_exactly(&args).unwrap();
     let mut dirs = [work_dir("anna"), work_dir("ben")];
     dirs.sort();
     assert_eq!(dirs, [class.path("work/job-1"), class.path("work/job-2")]);
 
-    class
-        .run_exactly(&["--out", "@results", "--again", "anna"])
-        .unwrap();
+    class.run_exactly("--out @results --again anna").unwrap();
     assert!(!class.grader_process_line("anna").contains("job-"));
 }

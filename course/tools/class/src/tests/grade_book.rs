@@ -144,7 +144,7 @@ fn full_marks_scale_to_the_maximum_and_extra_credit_comes_on_top() {
             class.submit(&format!("anna/{file}.rs"), 45);
             class.submit(&format!("ben/{file}.rs"), 60);
         }
-        let args = ["--out", "@results", "--roster", "@roster.csv", option, "90"];
+        let args = format!("--out @results --roster @roster.csv {option} 90");
         class.run_exactly(&args).unwrap();
         let column = if roster == moodle { 2 } else { 1 };
         assert_eq!(class.column("grades.csv", column), expected);
@@ -157,10 +157,10 @@ fn an_excused_mark_is_never_overwritten() {
     for name in ["a", "b", "c", "d"] {
         class.submit(&format!("{name}/raft.rs"), 5);
     }
-    assert!(class.run(&["--column", "Lab"]).is_err());
+    assert!(class.run("--column Lab").is_err());
     assert_eq!(class.column("grades.csv", 1), ["EX", "5", "5", "befreit"]);
     class.write_corrections("student,excused\na,no\nd,no\n");
-    class.run(&[]).unwrap();
+    class.run("").unwrap();
     assert_eq!(class.column("grades.csv", 1), ["EX", "5", "5", "5"]);
 }
 
@@ -169,7 +169,7 @@ fn a_cell_that_cannot_be_read_is_never_overwritten() {
     for cell in ["３０．５", "7/10", "85%", "(7)", "?", "✓"] {
         let roster = format!("Name,Lab 2A\na,{cell}\nb,-\n");
         let class = TestClass::with_files(&roster, &["a/raft.rs", "b/raft.rs"]);
-        class.run_expecting_question(&[], "neither a plain number nor a known mark");
+        class.run_expecting_question("", "neither a plain number nor a known mark");
         assert_eq!(class.column("grades.csv", 1), [cell, "0"]);
         let import = format!("imports/{}", class.imports()[0]);
         assert_eq!(class.column(&import, 0), ["b"]);
@@ -181,8 +181,8 @@ fn the_feedback_ends_with_the_calculation_of_the_grade() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_to_blackboard("bcole", "2026-12-03-10-00-00", 5);
     class.write_corrections("student,adjustment\nbcole,1\n");
-    let args = ["--due", "2026-12-01", "--late-rule", "--out-of", "100"];
-    class.run(&args).unwrap();
+    let args = "--due 2026-12-01 --late-rule --out-of 100";
+    class.run(args).unwrap();
     let expected = "\nTests: 5 of 10 points\n2 days late, which costs 20%: 4 points\n\
                     Manually adjusted by +1: 5 points\nScaled so that 10 points are worth 100\n\
                     Grade: 50\n";
@@ -207,7 +207,7 @@ fn moodles_feedback_archive_reaches_namesakes() {
         let file = format!("{name}_{number}_assignsubmission_file/raft.rs");
         class.submit(&file, number);
     }
-    class.run(&[]).unwrap();
+    class.run("").unwrap();
     for number in 1..=3 {
         assert_contains(
             &moodle_feedback(&class, number),
@@ -220,10 +220,10 @@ fn moodles_feedback_archive_reaches_namesakes() {
 fn a_groups_feedback_does_not_reveal_one_members_grade() {
     let class = TestClass::new("Name,Group\nAnna Bell,Red\nBen Cole,Red\n");
     class.submit("Red_7_assignsubmission_file/raft.rs", 5);
-    class.run(&[]).unwrap();
+    class.run("").unwrap();
     assert_contains(&moodle_feedback(&class, 7), "Grade: 5\n");
     class.write_corrections("student,adjustment,comment\nBen Cole,-1,private\n");
-    class.run(&[]).unwrap();
+    class.run("").unwrap();
     let feedback = moodle_feedback(&class, 7);
     assert!(!feedback.contains("Grade:") && !feedback.contains("private"));
 }
@@ -239,9 +239,9 @@ fn the_only_file_to_import_has_the_grades_that_the_grade_book_lacks() {
     let class = TestClass::new(&roster("", ""));
     class.submit("anna/raft.rs", 10);
     class.submit("ben/raft.rs", 2);
-    class.run(&["--column", "Midterm"]).unwrap_err();
+    class.run("--column Midterm").unwrap_err();
     let assert_imports = |name: &str, rows: &str| {
-        let output = class.run(&["--column", "Lab 2A"]).unwrap();
+        let output = class.run("--column 'Lab 2A'").unwrap();
         assert_contains(&output, &format!("{name} (students: "));
         assert_eq!(class.imports(), [name]);
         let file = class.read_result(&format!("imports/{name}"));
@@ -256,7 +256,7 @@ fn the_only_file_to_import_has_the_grades_that_the_grade_book_lacks() {
     );
 
     class.write("roster.csv", roster("EX", "2"));
-    assert_contains(&class.run(&[]).unwrap(), "Nothing new to import");
+    assert_contains(&class.run("").unwrap(), "Nothing new to import");
     assert!(class.imports().is_empty());
     class.append_correction(&[("student", "ben"), ("adjustment", "3")]);
     assert_imports("3-grades.csv", "ben,2,A,5\n");
@@ -284,15 +284,15 @@ fn a_grade_book_that_does_not_fit_the_options_fails_the_run() {
     ] {
         let class = TestClass::new(roster);
         class.submit("anna/raft.rs", 5);
-        assert_contains(&class.run(&["--full-marks", "100"]).unwrap_err(), error);
+        assert_contains(&class.run("--full-marks 100").unwrap_err(), error);
     }
 }
 
 #[test]
 fn the_assignments_title_selects_a_new_column() {
     let class = TestClass::with_files("Name,Lab 2 report\nanna,7\n", &["anna/raft.rs"]);
-    assert_contains(&class.run(&[]).unwrap_err(), "\"Lab 2A\" for a new column");
-    class.run(&["--column", "Lab 2A"]).unwrap();
+    assert_contains(&class.run("").unwrap_err(), "\"Lab 2A\" for a new column");
+    class.run("--column 'Lab 2A'").unwrap();
     assert_eq!(class.read_result("grades.csv"), "Name,Lab 2A\nanna,0\n");
 }
 
@@ -302,20 +302,8 @@ fn other_points_leave_the_bonus_tests_extra_credit_unless_they_are_required() {
     for file in ["raft.rs", "server.rs", "client.rs", "common.rs"] {
         class.submit(&format!("abell/{file}"), 1);
     }
-    let run = |option| {
-        class
-            .run_exactly(&[
-                "--out",
-                "@results",
-                "--roster",
-                "@roster.csv",
-                "--full-marks",
-                "10",
-                "--",
-                option,
-            ])
-            .unwrap()
-    };
+    let args = "--out @results --roster @roster.csv --full-marks 10";
+    let run = |option| class.run_exactly(&format!("{args} -- {option}")).unwrap();
     let output = run("--points=8,8,8,8,2,3,3,8,8,8,9,9,9,9,0");
     assert_contains(&output, "\n  10 restarts one client (8 points)\n");
     assert_contains(

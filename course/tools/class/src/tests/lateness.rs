@@ -4,18 +4,19 @@ use super::{TWO_STUDENT_ROSTER, TestClass};
 use crate::model::lateness::{parse_deadline, parse_time};
 use jiff::tz::TimeZone;
 
-const LATE_RULE_ARGS: [&str; 3] = ["--due", "2026-12-01 23:59", "--late-rule"];
+const DUE_ARGS: &str = "--due '2026-12-01 23:59'";
+const LATE_RULE_ARGS: &str = "--due '2026-12-01 23:59' --late-rule";
 
 #[test]
 fn each_late_day_costs_a_tenth_and_the_fourth_costs_everything() {
     for (day, points) in [(1, "10"), (2, "9"), (3, "8"), (4, "7"), (5, "0")] {
         let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit_to_blackboard("abell", &format!("2026-12-0{day}-23-59-59"), 10);
-        class.run_expecting_points(&LATE_RULE_ARGS[..2], &["10", ""]);
+        class.run_expecting_points(DUE_ARGS, &["10", ""]);
         if points == "0" {
-            class.run_expecting_note(&LATE_RULE_ARGS, "would earn 10");
+            class.run_expecting_note(LATE_RULE_ARGS, "would earn 10");
         }
-        class.run_expecting_points(&LATE_RULE_ARGS, &[points, ""]);
+        class.run_expecting_points(LATE_RULE_ARGS, &[points, ""]);
     }
 }
 
@@ -38,14 +39,14 @@ fn days_are_calendar_days_when_the_clocks_change() {
         let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit_to_blackboard("abell", &format!("{first}-00"), 1);
         class.submit_to_blackboard("bcole", &format!("{second}-00"), 2);
-        let class = class.after_listing(&["--due", due, "--time-zone", "America/New_York"]);
+        let class = class.after_listing(&format!("--due {due} --time-zone America/New_York"));
         assert_eq!(class.days_late(), expected);
     }
 }
 
 #[test]
 fn a_time_without_a_deadline_does_not_mean_on_time() {
-    let days_late = |files: &[&str], args: &[&str]| {
+    let days_late = |files: &[&str], args: &str| {
         let class = TestClass::with_files(TWO_STUDENT_ROSTER, files);
         class.after_listing(args).days_late()
     };
@@ -53,8 +54,8 @@ fn a_time_without_a_deadline_does_not_mean_on_time() {
         "1-7 - Anna Bell - Dec 3, 2026 1201 AM/a.tar",
         "2-7 - Ben Cole - 1 December 2026 1159 PM/a.tar",
     ];
-    assert_eq!(days_late(&brightspace, &[]), ["unknown"; 2]);
-    assert_eq!(days_late(&brightspace, &LATE_RULE_ARGS), ["2", "0"]);
+    assert_eq!(days_late(&brightspace, ""), ["unknown"; 2]);
+    assert_eq!(days_late(&brightspace, LATE_RULE_ARGS), ["2", "0"]);
 }
 
 #[test]
@@ -83,7 +84,7 @@ fn moodles_status_gives_the_days_late_or_a_question() {
         let row = format!("Dalyvis101,Anna Bell,a@x.edu,\"{status}\",5,5,{time}");
         let roster = format!("A,B,C,D,E,F,G\n{row}\n");
         let files = ["Anna Bell_101_assignsubmission_file/a.tar"];
-        let class = TestClass::with_files(&roster, &files).after_listing(&[]);
+        let class = TestClass::with_files(&roster, &files).after_listing("");
         assert_eq!(class.students(), ["Anna Bell"]);
         assert_eq!(class.days_late(), [expected], "{status}");
     }
@@ -108,14 +109,7 @@ fn a_deadline_lasts_to_the_end_of_its_minute_or_day() {
 
 #[test]
 fn the_instructor_sets_the_percentage_the_last_day_and_a_grace_period() {
-    let policy = [
-        "--late-percent",
-        "25",
-        "--late-days",
-        "2",
-        "--grace-minutes",
-        "15",
-    ];
+    let policy = "--late-percent 25 --late-days 2 --grace-minutes 15";
     for (time, points) in [
         ("02-00-14-59", "10"),
         ("02-00-15-00", "7.5"),
@@ -124,7 +118,7 @@ fn the_instructor_sets_the_percentage_the_last_day_and_a_grace_period() {
     ] {
         let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit_to_blackboard("abell", &format!("2026-12-{time}"), 10);
-        let args = [&LATE_RULE_ARGS[..2], &policy].concat();
+        let args = format!("{DUE_ARGS} {policy}");
         class.run(&args).unwrap();
         assert_eq!(class.points(), [points, ""], "{time}");
     }
@@ -136,6 +130,6 @@ fn the_instructor_sets_the_percentage_the_last_day_and_a_grace_period() {
         let status = format!("Submitted - {duration} late");
         let roster = super::uploads::moodle_worksheet(&status, "2026-12-02 00:14");
         let class = TestClass::with_files(&roster, &["Ben Cole_2_assignsubmission_file/a.tar"]);
-        assert_eq!(class.after_listing(&policy).days_late(), [days], "{status}");
+        assert_eq!(class.after_listing(policy).days_late(), [days], "{status}");
     }
 }

@@ -33,17 +33,19 @@ fn log_with_failed_test(hint: &str) -> String {
 }
 
 /// Returns whether a solution is tested again if release 1b70bc3c stored `log` for it.
-fn is_graded_again(log: &str, options: &[&str]) -> bool {
+fn is_graded_again(log: &str, options: &str) -> bool {
     let class = TestClass::new("");
     class.submit("anna/raft.rs", 7);
-    let args = [&["--out", "@results", "--", "--part", "2A"], options].concat();
-    let key = format!("{:?}\nlab 1\n4242\n", &args[3..]);
+    let options = format!("--part 2A {options}");
+    let words = Vec::from_iter(options.split_whitespace());
+    let key = format!("{words:?}\nlab 1\n4242\n");
     let solution = read_solution(&[class.path("handins/anna")], Lab::Two).unwrap();
     let path = stored_path(&class.path("results/test-runs"), &key, &solution, "txt");
     handin::write_atomically(&path, log).unwrap();
     class.write("results/options", key);
     class.write("results/grading-settings.json", "{}");
 
+    let args = format!("--out @results -- {options}");
     class.run_exactly(&args).unwrap();
     class.points() == ["7"]
 }
@@ -67,7 +69,7 @@ fn results_that_the_machine_may_have_caused_are_graded_again() {
         log("the hunt was skipped: the grader failed", [None; 3]),
         "{\"scores\":{\"one\":0}}\n".to_string(),
     ] {
-        assert!(is_graded_again(&log, &[]), "{log}");
+        assert!(is_graded_again(&log, ""), "{log}");
     }
 }
 
@@ -79,13 +81,13 @@ fn sound_results_are_reused() {
         log_with_failed_test("term 4 has 2 (>1) leaders"),
         log("", [None, None, Some("a committed entry was lost")]),
     ] {
-        assert!(!is_graded_again(&log, &[]), "{log}");
+        assert!(!is_graded_again(&log, ""), "{log}");
     }
 }
 
 #[test]
 fn results_from_a_work_folder_that_jobs_may_have_shared_are_graded_again() {
-    assert!(is_graded_again(&log("", [None; 3]), &["--work", "@work"]));
+    assert!(is_graded_again(&log("", [None; 3]), "--work @work"));
 }
 
 #[test]
@@ -100,7 +102,7 @@ fn a_false_zero_in_an_old_feedback_file_is_graded_again_only_once() {
     class.write("results/options", "[\"--part\", \"2A\"]\n4242\n");
     class.write("results/anna.txt", &broken);
     for _ in 0..2 {
-        class.run(&[]).unwrap();
+        class.run("").unwrap();
         assert_eq!(class.read_result("runs"), "run\n");
         assert_eq!(class.points(), ["0"]);
     }

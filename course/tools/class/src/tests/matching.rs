@@ -3,7 +3,7 @@
 use super::TestClass;
 
 fn list(roster: &str, files: &[&str]) -> TestClass {
-    TestClass::with_files(roster, files).after_listing(&[])
+    TestClass::with_files(roster, files).after_listing("")
 }
 
 #[test]
@@ -19,7 +19,7 @@ fn a_submission_that_may_be_another_students_is_undecided() {
     assert_eq!(class.counted_files(), [ben, ""]);
     assert_eq!(class.undecided_count(), 2);
     // The other account stays in the ledger, but no longer counts.
-    let class = class.after_listing(&["--is", &format!("{anna}=Anna Bell")]);
+    let class = class.after_listing(&format!("--is '{anna}=Anna Bell'"));
     assert_eq!(class.counted_files(), [ben, anna]);
 }
 
@@ -44,8 +44,8 @@ fn numbers_that_coincide_with_the_rosters_are_ignored() {
 fn an_assignment_covers_the_whole_account() {
     let roster = "Name,Email\nAnna Bell,a@x.edu\nAnna Bell,b@x.edu\n";
     let files = [1, 2].map(|day| format!("5-7 - Anna Bell - Dec {day}, 2026 1010 PM - a.tar"));
-    let assignment = format!("{}=a@x.edu", files[0]);
-    let class = TestClass::with_files(roster, &files).after_listing(&["--is", &assignment]);
+    let assignment = format!("--is '{}=a@x.edu'", files[0]);
+    let class = TestClass::with_files(roster, &files).after_listing(&assignment);
     assert_eq!(class.counted_files(), [&files[1], ""]);
     assert_eq!(class.undecided_count(), 0);
 }
@@ -121,6 +121,6 @@ fn a_hyphenated_name_is_not_a_group_prefix() {
 #[test]
 fn a_last_row_with_only_a_full_name_is_a_student() {
     let roster = "identifier,github_username\nAnna Bell,abell\nBen Cole,\nTotal,\n";
-    let class = TestClass::with_files(roster, &["abell.tar"]).after_listing(&[]);
+    let class = TestClass::with_files(roster, &["abell.tar"]).after_listing("");
     assert_eq!(class.students(), ["Anna Bell", "Ben Cole"]);
 }

@@ -100,7 +100,7 @@ impl TestClass {
             let saved = read_files(&results);
             for answer in &question.answers {
                 self.paste(output, answer);
-                let (next_output, result) = self.run_capturing_output(&["--out", "@results"]);
+                let (next_output, result) = self.run_capturing_output("--out @results");
                 assert!(next_output.contains("students have a score"), "{result:?}");
                 let next = parse_questions(&next_output);
                 assert!(

@@ -133,13 +133,13 @@ fn each_student_appears_once_with_the_newest_submission() {
         if submitted.len() < 2 {
             continue;
         }
-        let class = class.after_listing(&[]);
+        let class = class.after_listing("");
         let mut counted = class.counted_files();
         counted.sort();
         assert_eq!(counted, submitted, "seed {seed}, without a roster");
 
         class.write("roster.csv", roster);
-        let class = class.after_listing(&[]);
+        let class = class.after_listing("");
         assert_eq!(class.counted_files(), expected, "seed {seed}");
         assert_eq!(class.undecided_count(), 0, "seed {seed}");
     }

@@ -58,7 +58,7 @@ fn run(class: &TestClass, roster: &str, args: &str, question_count: usize) -> St
     let args = format!(
         "--out @results --roster @roster.csv --late-rule --time-zone America/New_York {args}"
     );
-    let (output, result) = class.run_capturing_output(&Vec::from_iter(args.split(' ')));
+    let (output, result) = class.run_capturing_output(&args);
     assert_eq!(parse_questions(&output).len(), question_count);
     assert_eq!(result.is_ok(), question_count == 0, "{result:?}");
     class.check_answers(&output, &parse_questions(&output));

@@ -27,7 +27,7 @@ fn the_report_shows_late_missing_and_identical_submissions() {
     class.submit("late/b/raft.rs", 5);
     class.submit("Red/raft.rs", 6);
     class.submit("x/raft.rs", 7);
-    assert!(class.run(&[]).is_err());
+    assert!(class.run("").is_err());
     let page = class.read_result("report.html");
     for part in [
         "4 of 5 students have a score. Mean 5.5, median 5.5, where full marks are 10.",
@@ -49,7 +49,7 @@ fn the_page_starts_with_the_questions_and_explains_the_grades() {
         }
     }
     let args = "--out @results --roster @roster.csv --full-marks 90 --column Lab";
-    let args: Vec<&str> = args.split(' ').chain(LATE_RULE_ARGS).collect();
+    let args = format!("{args} {LATE_RULE_ARGS}");
     assert!(class.run_exactly(&args).is_err());
     let page = class.read_result("report.html");
     assert!(
@@ -103,7 +103,7 @@ fn the_report_groups_failures_by_diagnosis_and_keeps_names_as_text() {
         class.submit_script(&format!("{name}/raft.rs"), &format!("{commands}; exit"));
     }
     class.submit_script("gil/raft.rs", "echo 'the <grader> failed'; exit 1");
-    let (output, _) = class.run_capturing_output(&class.add_usual_args(&[]));
+    let (output, _) = class.try_run("");
     let text = output.split_whitespace().collect::<Vec<_>>().join(" ");
     for part in [
         "double vote 2 ## a dev: double vote. Server 1 voted twice.",
@@ -170,11 +170,11 @@ fn a_reason_that_is_too_long_for_a_cell_is_cut() {
 fn the_offered_line_gives_zero_only_for_missing_work() {
     let class = TestClass::new("Name,Lab 2A\nanna,\n\"Cole, Ben\",\ncara,EX\ndev,7\n");
     class.submit("anna/raft.rs", 5);
-    let output = class.run(&[]).unwrap();
+    let output = class.run("").unwrap();
     let (_, offer) = output.split_once("line to corrections.csv:\n").unwrap();
     let (lines, _) = offer.split_once("\n\n").unwrap();
     assert_eq!(lines.lines().count(), 1);
     class.write_corrections(class.read_result("corrections.csv") + lines);
-    assert!(!class.run(&[]).unwrap().contains("To give 0"));
+    assert!(!class.run("").unwrap().contains("To give 0"));
     assert_eq!(class.points(), ["5", "0", "", ""]);
 }

@@ -9,23 +9,24 @@ fn a_regrade_keeps_the_settings() {
     class.submit_to_blackboard("abell", "2026-12-01-20-00-00", 5);
     class.submit_to_blackboard("bcole", "2026-12-03-10-00-00", 10);
     let args = "--due 2026-12-01 --late-rule --out-of 100 --column Lab";
-    class.run(&args.split(' ').collect::<Vec<_>>()).unwrap();
+    class.run(args).unwrap();
     let processes = || ["Anna Bell", "Ben Cole"].map(|name| class.grader_process_line(name));
     let before = processes();
 
-    let rerun = |option: &str, value: &str| {
-        let args = ["--out", "@results", option, value];
-        class.run_exactly(&args).unwrap();
+    let rerun = |args: &str| {
+        class
+            .run_exactly(&format!("--out @results {args}"))
+            .unwrap();
         class.column("grades.csv", 2)
     };
-    assert_eq!(rerun("--again", "abell"), ["50", "80"]);
+    assert_eq!(rerun("--again abell"), ["50", "80"]);
     assert_ne!(processes()[0], before[0]);
-    assert_eq!(rerun("--forget", "late-rule"), ["50", "100"]);
-    assert_eq!(rerun("--full-marks", "20"), ["10", "20"]);
+    assert_eq!(rerun("--forget late-rule"), ["50", "100"]);
+    assert_eq!(rerun("--full-marks 20"), ["10", "20"]);
     assert_eq!(processes()[1], before[1]);
 
     class.append_correction(&[("student", "bcole"), ("excused", "yes")]);
-    let output = class.run(&["--late-rule"]).unwrap();
+    let output = class.run("--late-rule").unwrap();
     assert_contains(&output, "run:\n  --late-rule: not set -> on\n");
     assert_contains(&output, "run:\n  Ben Cole: 20 -> no grade\n");
 }
@@ -41,7 +42,7 @@ fn writing_results_never_replaces_the_users_files() {
     ] {
         let class = TestClass::with_files("", &["anna/raft.rs"]);
         class.write(&format!("results/{name}"), "precious");
-        assert_contains(&class.run(&[]).unwrap_err(), "which it did not create");
+        assert_contains(&class.run("").unwrap_err(), "which it did not create");
         assert_eq!(class.read_result(name), "precious");
     }
 }
@@ -53,7 +54,7 @@ fn submissions_inside_the_results_sources_are_refused() {
     class.write("results/sources/anna/raft.rs", "//");
     class.write("results/sources/anna/notes.md", "precious");
     std::os::unix::fs::symlink("results/sources", class.path("handins")).unwrap();
-    assert!(class.run(&[]).is_err());
+    assert!(class.run("").is_err());
     assert_eq!(class.read_result("sources/anna/notes.md"), "precious");
 }
 
@@ -62,7 +63,7 @@ fn a_results_folder_of_the_first_release_can_be_reused() {
     let class = TestClass::with_files("", &["anna/raft.rs"]);
     class.write("results/scores.csv", "hand-in,points\n");
     class.write("results/anna.txt", "old feedback");
-    class.run_expecting_points(&[], &["0"]);
+    class.run_expecting_points("", &["0"]);
 }
 
 /// Returns a class with the results of a release that stored them only in the feedback files.
@@ -79,23 +80,23 @@ fn class_from_earlier_release(tests_line: &str) -> TestClass {
 
 #[test]
 fn an_earlier_releases_results_and_assignments_survive() {
-    let class = class_from_earlier_release("").after_listing(&[]);
+    let class = class_from_earlier_release("").after_listing("");
     for _ in 0..2 {
-        class.run_expecting_points(&[], &["7", "7"]);
+        class.run_expecting_points("", &["7", "7"]);
     }
     assert_contains(
         &class.read_result("corrections.csv"),
         "Anna Bell + Ben Cole,x,",
     );
-    class.run_expecting_note(&["--is", "x=bcole"], "an earlier run gave 7");
+    class.run_expecting_note("--is x=bcole", "an earlier run gave 7");
     assert_eq!(class.points(), ["", "7"]);
 }
 
 #[test]
 fn changed_tests_are_run_again_on_request_with_the_stored_seed() {
     let class = class_from_earlier_release("lab 1\n");
-    class.run_expecting_points(&[], &["7", "7"]);
-    class.run_expecting_points(&["--retest"], &["2", "2"]);
+    class.run_expecting_points("", &["7", "7"]);
+    class.run_expecting_points("--retest", &["2", "2"]);
     assert_contains(
         &class.grader_process_line("Anna Bell"),
         "--first-seed 4242 ",
@@ -109,24 +110,17 @@ fn merged_shards_equal_one_run() {
     for i in 0..12 {
         class.submit(&format!("s{i}/raft.rs"), i % 9);
     }
-    let run_into = |out: &str, share: &[&str]| {
-        let args = [&["--out", out], share, &["--", "--part", "2A"]].concat();
-        class.run_exactly(&args).unwrap();
-    };
-    run_into("@whole", &[]);
+    let run = |args: &str| class.run_exactly(&format!("{args} -- --part 2A")).unwrap();
+    run("--out @whole");
     for shard in 1..=3 {
-        let share = format!("{shard}/3");
-        run_into(
-            &format!("@shard{shard}"),
-            &["--share", &share, "--jobs", "2"],
-        );
+        run(&format!("--out @shard{shard} --share {shard}/3 --jobs 2"));
         let mut copy = Command::new("cp");
         copy.arg("-r").arg(class.path(&format!("shard{shard}/.")));
         assert!(copy.arg(class.path("results")).status().unwrap().success());
     }
     let processes = || (0..12).map(|i| class.grader_process_line(&format!("s{i}")));
     let before: Vec<String> = processes().collect();
-    run_into("@results", &[]);
+    run("--out @results");
     assert_eq!(processes().collect::<Vec<_>>(), before);
     for name in ["scores.csv", "options"] {
         let whole = class.read(&format!("whole/{name}"));

@@ -1,18 +1,23 @@
 //! A test's outcome is a stored fact, and points are arithmetic on top of it.
 
-use super::{TestClass, assert_contains, format_log};
+use super::{TestClass, assert_contains, format_build_failure, format_log};
 use crate::course::tests_of;
 use grade::lab::LabPart;
 use serde_json::{Value, json};
 
 const HIDDEN_PROBLEM: &str = "hidden secret";
 
-/// Makes the stub grader report these outcomes for `student`, with 5 points for a pass. In a run of
-/// the hidden test, it prints a secret and fails that test.
+/// Makes the stub grader report these outcomes for `student`, with 5 points for a pass.
 fn submit_outcomes(class: &TestClass, student: &str, outcomes: &[(&str, bool)]) {
     let to_score = |&(name, has_passed)| (name, if has_passed { 5.0 } else { 0.0 });
     let scores = Vec::from_iter(outcomes.iter().map(to_score));
-    class.write(&format!("{student}.log"), format_log(&scores));
+    submit_log(class, student, format_log(&scores));
+}
+
+/// Makes the stub grader print `log` for `student`. In a run of the hidden test, it prints a secret
+/// and fails that test.
+fn submit_log(class: &TestClass, student: &str, log: String) {
+    class.write(&format!("{student}.log"), log);
     let hidden_log = "the secret\n".to_string() + &format_log(&[(HIDDEN_PROBLEM, 0.0)]);
     class.write("hidden.log", hidden_log);
     let script = format!(
@@ -36,8 +41,7 @@ fn class_with_passing_student() -> TestClass {
 /// Grades with the class's temporary folder as the lab's workspace, and returns the output.
 fn grade(class: &TestClass, args: &str, grader_args: &str) -> String {
     let line = format!("--out @results {args} -- --workspace @. {grader_args}");
-    let args: Vec<&str> = line.split_whitespace().collect();
-    class.run_exactly(&args).unwrap()
+    class.run_exactly(&line).unwrap()
 }
 
 /// Returns the arguments of each run of the stub grader so far.
@@ -49,13 +53,15 @@ fn grader_runs(class: &TestClass) -> Vec<String> {
 fn new_points_are_applied_without_testing_again() {
     let class = TestClass::new("");
     submit_outcomes(&class, "anna", &outcomes_of_2a([true, false]));
-    let broken = json!({"Build": {"raft.rs": {"passed": false, "hint": "It does not compile"}}});
-    let starter = broken
-        .to_string()
-        .replace("It does not compile", "This is the unchanged starter code.");
-    for (student, feedback) in [("ben", broken.to_string()), ("cara", starter)] {
-        submit_outcomes(&class, student, &[]);
-        class.write(&format!("{student}.log"), feedback + "\n{\"scores\":{}}\n");
+    for (student, hint) in [
+        ("ben", "It does not compile"),
+        ("cara", "This is the unchanged starter code."),
+    ] {
+        submit_log(
+            &class,
+            student,
+            format_build_failure(hint) + "\n{\"scores\":{}}\n",
+        );
     }
     grade(&class, "", "--part 2A");
     assert_eq!(class.points(), ["5", "0", "0"]);
@@ -109,7 +115,7 @@ fn an_update_is_tested_only_on_request() {
     );
     assert_eq!(class.points(), ["10"]);
     assert_contains(&class.read_result("report.html"), "Release<td>old");
-    let (output, _) = class.run_capturing_output(&["--out", "@results", "--retest"]);
+    let (output, _) = class.run_capturing_output("--out @results --retest");
     assert_contains(&output, "anna: 10 -> 5");
     // Repeating the command resumes, like any other.
     assert!(!grade(&class, "--retest", "--part 2A").contains("pass --retest"));
@@ -163,12 +169,10 @@ fn a_build_that_fails_only_for_an_added_test_gives_no_grade() {
     let class = class_with_passing_student();
     grade(&class, "", "--part 2A");
     class.write("hidden/mine.rs", "pub fn test_secret_2a() {}");
-    let broken = json!({"Build": {"raft.rs": {"passed": false, "hint": "It took too long"}}});
+    let broken = format_build_failure("It took too long");
     class.write("hidden.log", format!("{broken}\n{{\"scores\":{{}}}}\n"));
-    let args = [
-        "--out", "@results", "--", "--part", "2A", "--hidden", "@hidden",
-    ];
-    assert_contains(&class.run_exactly(&args).unwrap_err(), "The grader failed");
+    let args = "--out @results -- --part 2A --hidden @hidden";
+    assert_contains(&class.run_exactly(args).unwrap_err(), "The grader failed");
     assert_eq!(class.points(), [""]);
 }
 
@@ -176,7 +180,6 @@ fn a_build_that_fails_only_for_an_added_test_gives_no_grade() {
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn a_stored_bug_of_the_hunt_and_a_stored_failure_of_a_gate_cost_what_the_policy_says() {
     let class = TestClass::new("");
-    submit_outcomes(&class, "anna", &[]);
     let [regular, extra] = ["test_persist1_2c", "test_late_votes_extra"].map(|function| {
         let mut tests = tests_of(LabPart::Lab2C)
             .iter()
@@ -191,7 +194,7 @@ fn a_stored_bug_of_the_hunt_and_a_stored_failure_of_a_gate_cost_what_the_policy_
         "Hunt": {"hunt": {"passed": false, "hint": "an entry was lost"}},
     });
     let scores = json!({"scores": {regular: 5, extra: 0}});
-    class.write("anna.log", format!("{feedback}\n{scores}\n"));
+    submit_log(&class, "anna", format!("{feedback}\n{scores}\n"));
     for (policy, points) in [
         ("--extra 1 --hunt 1", "5"),
         ("--extra 1 --hunt 1 --hunt-points 2", "3"),
@@ -208,10 +211,9 @@ fn a_stored_bug_of_the_hunt_and_a_stored_failure_of_a_gate_cost_what_the_policy_
 #[test]
 fn a_hidden_test_counts_in_the_credit_for_code_that_does_not_compile() {
     let class = TestClass::new("");
-    submit_outcomes(&class, "anna", &[]);
-    let broken = json!({"Build": {"raft.rs": {"passed": false, "hint": "It does not compile"}}});
+    let broken = format_build_failure("It does not compile");
     let scores = json!({"scores": {"one": 2.5, "two": 2.5}});
-    class.write("anna.log", format!("{broken}\n{scores}\n"));
+    submit_log(&class, "anna", format!("{broken}\n{scores}\n"));
     class.write("hidden/mine.rs", "pub fn test_secret_2a() {}");
     grade(&class, "", "--part 2A --hidden @hidden --broken 50");
     assert_eq!(class.points(), ["7.5"]);
@@ -231,7 +233,7 @@ fn options_after_the_dashes_are_remembered_until_they_are_replaced_or_reset() {
         assert_contains(&output, change);
     }
     assert_contains(&class.read_result("anna.txt"), "Tests: 10 of 10 points");
-    let error = class.run_exactly(&["--out", "@results", "--", "--time", "simulated"]);
+    let error = class.run_exactly("--out @results -- --time simulated");
     assert_contains(&error.unwrap_err(), "pass --forget runs");
 }
 
@@ -255,12 +257,12 @@ fn another_first_seed_lasts_for_one_run() {
 #[test]
 fn feedback_has_one_total_no_json_and_a_command_for_each_failed_test() {
     let class = TestClass::new("");
-    submit_outcomes(&class, "anna", &[]);
     let [first, second] = [0, 1].map(|index| tests_of(LabPart::Lab2A)[index].problem);
     let tests = json!({"Tests": {first: {"passed": true}, second: {"hint": "no leader"}}});
     let scores = json!({"scores": {first: 5, second: 0}});
-    class.write(
-        "anna.log",
+    submit_log(
+        &class,
+        "anna",
         format!("log\n5 of 10 points\n{tests}\n{scores}\n"),
     );
     for (points, total) in [("5,5", "5 of 10"), ("7,1", "7 of 8")] {
@@ -289,7 +291,7 @@ fn a_review_note_reaches_the_scores_whichever_tests_count() {
     for details in [current, earlier] {
         let class = class_with_passing_student();
         let scores = json!({"scores": {first: 5, second: 5}});
-        class.write("anna.log", format!("{details}\n{scores}\n"));
+        submit_log(&class, "anna", format!("{details}\n{scores}\n"));
         for args in ["--part 2A", "--tests re_election"] {
             grade(&class, "", args);
             let reason = class.rows("scores.csv")[0].last().unwrap().clone();
@@ -306,18 +308,18 @@ fn a_broken_rule_gives_no_grade_until_the_handout_is_known() {
     let script = "case \"$*\" in *--minimal*) points=7 ;; *--full-handout*) points=0 ;; \
                   *) cat \"$class/question\"; exit 1 ;; esac";
     class.submit_script("ben/raft.rs", script);
-    let error = class.run(&[]).unwrap_err();
+    let error = class.run("").unwrap_err();
     assert_contains(&error, "Run again with --minimal or --full-handout.");
     assert_eq!(class.points(), ["10", ""]);
 
-    class.run_expecting_points(&["--full-handout"], &["10", "0"]);
+    class.run_expecting_points("--full-handout", &["10", "0"]);
     assert_eq!(
         grader_runs(&class).len(),
         1,
         "the other results still apply"
     );
-    class.run_expecting_points(&["--again", "ben"], &["10", "0"]);
-    class.run_expecting_points(&["--minimal"], &["10", "7"]);
-    let error = class.run(&["--minimal", "--full-handout"]).unwrap_err();
+    class.run_expecting_points("--again ben", &["10", "0"]);
+    class.run_expecting_points("--minimal", &["10", "7"]);
+    let error = class.run("--minimal --full-handout").unwrap_err();
     assert_contains(&error, "cannot be used with");
 }

@@ -2,12 +2,10 @@
 
 use super::evenings::world::DAY;
 use super::{
-    LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains, create_git_history, pack,
-    pack_raft_source,
+    LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains, pack, pack_raft_source,
 };
 use std::fs::{self, File};
 use std::io::Write;
-use std::process::Command;
 use zip::write::{SimpleFileOptions, ZipWriter};
 
 /// The Unix time of noon on the day of the deadline.
@@ -25,20 +23,6 @@ pub fn moodle_worksheet(status: &str, time: &str) -> String {
 /// Returns a worksheet whose status says that the upload at `time` was late by `delay`.
 pub fn late_worksheet(delay: &str, time: &str) -> String {
     moodle_worksheet(&format!("Submitted - {delay} late"), time)
-}
-
-pub fn git(class: &TestClass, folder: &str, args: &str) {
-    let mut command = Command::new("git");
-    command.args("-c user.name=a -c user.email=a@x.edu".split(' '));
-    command
-        .args(args.split(' '))
-        .current_dir(class.path(folder));
-    command.env(
-        "GIT_COMMITTER_DATE",
-        format!("{} +0000", ON_TIME_UNIX_SECONDS + 9 * DAY),
-    );
-    let output = command.output().unwrap();
-    assert!(output.status.success(), "git {args}: {output:?}");
 }
 
 #[test]
@@ -67,10 +51,10 @@ fn only_a_commit_that_changes_the_solution_is_late() {
                 "//////////",
             ),
         ];
-        create_git_history(&class.path("handins/abell"), &commits);
+        class.create_history("handins/abell", &commits);
         for args in ["pack-refs --all", "update-ref --no-deref HEAD main"] {
-            git(&class, "handins/abell", args);
-            class.run(&LATE_RULE_ARGS).unwrap();
+            class.git("handins/abell", args);
+            class.run(LATE_RULE_ARGS).unwrap();
             assert_eq!(class.points(), [points, ""], "{path} after {days} days");
         }
     }
@@ -80,35 +64,28 @@ fn only_a_commit_that_changes_the_solution_is_late() {
 fn uncommitted_changes_raise_a_question_about_their_lateness() {
     let commit = ("Anna", ON_TIME_UNIX_SECONDS, RAFT_PATH, "/////");
     let class = TestClass::new(TWO_STUDENT_ROSTER);
-    create_git_history(&class.path("handins/abell"), &[commit]);
+    class.create_history("handins/abell", &[commit]);
     class.submit("abell/raft/src/raft.rs", 9);
-    class.run_expecting_question(&LATE_RULE_ARGS, "the changes were not committed");
+    class.run_expecting_question(LATE_RULE_ARGS, "the changes were not committed");
 }
 
 #[test]
 fn commits_on_two_branches_have_no_order() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     let start = ("Anna", ON_TIME_UNIX_SECONDS - DAY, RAFT_PATH, "/");
-    create_git_history(
-        &class.path("other"),
+    class.create_history(
+        "other",
         &[start, ("Ben", ON_TIME_UNIX_SECONDS, RAFT_PATH, "//")],
     );
     let own = ("Anna", ON_TIME_UNIX_SECONDS + 1, RAFT_PATH, "///");
-    create_git_history(&class.path("handins/abell"), &[start, own]);
+    class.create_history("handins/abell", &[start, own]);
     let clone = "handins/abell";
-    git(&class, clone, "reset -q");
-    git(
-        &class,
-        clone,
-        "pull -q --no-rebase --no-commit -s ours ../../other",
-    );
+    class.git(clone, "reset -q");
+    class.git(clone, "pull -q --no-rebase --no-commit -s ours ../../other");
     class.submit("abell/raft/src/raft.rs", 9);
-    git(&class, clone, "commit -q -a -m Merge");
-    class.run_expecting_question(&LATE_RULE_ARGS, "may be newer");
-    class.run_expecting_note(
-        &["--late-days", "9", "--attempt", "latest"],
-        "is a late merge",
-    );
+    class.git(clone, "commit -q -a -m Merge");
+    class.run_expecting_question(LATE_RULE_ARGS, "may be newer");
+    class.run_expecting_note("--late-days 9 --attempt latest", "is a late merge");
 }
 
 #[test]
@@ -117,24 +94,24 @@ fn a_commit_that_a_merge_discarded_is_still_an_attempt() {
     let start = ("Anna", ON_TIME_UNIX_SECONDS - DAY, RAFT_PATH, "/");
     for (clone, source) in [("other", "/////////"), ("handins/abell", "///")] {
         let commit = ("Anna", ON_TIME_UNIX_SECONDS, RAFT_PATH, source);
-        create_git_history(&class.path(clone), &[start, commit]);
+        class.create_history(clone, &[start, commit]);
     }
-    git(&class, "handins/abell", "reset -q");
+    class.git("handins/abell", "reset -q");
     let pull = "pull -q --no-rebase --no-edit -s ours ../../other";
-    git(&class, "handins/abell", pull);
-    class.run_expecting_points(&["--attempt", "best"], &["9", ""]);
+    class.git("handins/abell", pull);
+    class.run_expecting_points("--attempt best", &["9", ""]);
 }
 
 #[test]
 fn rewriting_the_history_after_the_deadline_does_not_make_the_code_late() {
     let class = TestClass::new(TWO_STUDENT_ROSTER);
-    let clone = class.path("handins/abell");
+    let clone = "handins/abell";
     let commit = |time| [("Anna", time, RAFT_PATH, "/////")];
-    create_git_history(&clone, &commit(ON_TIME_UNIX_SECONDS));
-    let class = class.after_listing(&[&LATE_RULE_ARGS[..], &["--attempt=latest"]].concat());
-    fs::remove_dir_all(&clone).unwrap();
-    create_git_history(&clone, &commit(ON_TIME_UNIX_SECONDS + DAY));
-    class.run_expecting_points(&[], &["5", ""]);
+    class.create_history(clone, &commit(ON_TIME_UNIX_SECONDS));
+    let class = class.after_listing(&format!("{LATE_RULE_ARGS} --attempt=latest"));
+    fs::remove_dir_all(class.path(clone)).unwrap();
+    class.create_history(clone, &commit(ON_TIME_UNIX_SECONDS + DAY));
+    class.run_expecting_points("", &["5", ""]);
 }
 
 #[test]
@@ -148,10 +125,10 @@ fn two_versions_in_one_folder_are_two_rows() {
         let files = names.map(|name| format!("{MOODLE_FOLDER}/{name}"));
         class.submit_solution(&files[0], 3);
         class.submit_solution(&files[1], 7);
-        class.run_expecting_question(&[], "may be newer");
+        class.run_expecting_question("", "may be newer");
         assert_eq!(class.undecided_count(), 2);
         class.append_correction(&[("file", &files[1]), ("counts", "yes")]);
-        class.run_expecting_points(&LATE_RULE_ARGS, &["7"]);
+        class.run_expecting_points(LATE_RULE_ARGS, &["7"]);
     }
 }
 
@@ -160,11 +137,11 @@ fn a_question_about_the_order_offers_the_original_instead_of_its_late_copy() {
     let class = TestClass::new(&moodle_worksheet("Submitted", "2026-12-01 20:00"));
     class.submit_solution(&format!("{MOODLE_FOLDER}/a.tar"), 3);
     class.submit_solution(&format!("{MOODLE_FOLDER}/b.tar"), 7);
-    let class = class.after_listing(&LATE_RULE_ARGS);
+    let class = class.after_listing(LATE_RULE_ARGS);
     let late = late_worksheet("10 hours 1 min", "2026-12-02 10:00");
     class.write("roster.csv", late);
     class.submit_solution(&format!("{MOODLE_FOLDER}/copy of b.tar"), 7);
-    let output = class.run_expecting_question(&[], "/b.tar (on time) counts");
+    let output = class.run_expecting_question("", "/b.tar (on time) counts");
     assert!(!output.contains("day late"), "{output}");
 }
 
@@ -174,7 +151,7 @@ fn an_archive_without_a_solution_does_not_replace_one() {
     class.submit_solution(&format!("{MOODLE_FOLDER}/a.tar"), 7);
     let logs = pack(&[("log.txt", "")]);
     class.write(&format!("handins/{MOODLE_FOLDER}/logs.tar"), &logs);
-    class.run_expecting_points(&LATE_RULE_ARGS, &["7"]);
+    class.run_expecting_points(LATE_RULE_ARGS, &["7"]);
 
     let class = TestClass::new(TWO_STUDENT_ROSTER);
     class.submit_solution("coleben_2_100_a.tar", 7);
@@ -182,7 +159,7 @@ fn an_archive_without_a_solution_does_not_replace_one() {
     // The loose files of one upload belong together.
     class.submit("bellanna_1_102_raft.rs", 3);
     class.submit("bellanna_1_103_client.rs", 1);
-    class.run_expecting_points(&[], &["3", "7"]);
+    class.run_expecting_points("", &["3", "7"]);
 }
 
 #[test]
@@ -190,7 +167,7 @@ fn a_draft_counts_only_if_the_instructor_says_so() {
     let worksheet = moodle_worksheet("Draft (not submitted)", "2026-12-01 20:00");
     let class = TestClass::new(&worksheet);
     class.submit(&format!("{MOODLE_FOLDER}/raft.rs"), 7);
-    let output = class.run_expecting_question(&LATE_RULE_ARGS, "is not submitted");
+    let output = class.run_expecting_question(LATE_RULE_ARGS, "is not submitted");
     assert_contains(&output, "it counts, then Ben Cole gets 7");
     assert_contains(&output, "it does not count, then Ben Cole gets no grade");
 }
@@ -209,7 +186,7 @@ fn an_upload_that_is_mentioned_but_missing_raises_a_question() {
         let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit(&format!("{other_file}/raft.rs"), 1);
         class.write(&format!("handins/{metadata}"), text);
-        let output = class.run_expecting_question(&[], "download it instead");
+        let output = class.run_expecting_question("", "download it instead");
         let mut lines = output.lines();
         let question = lines.rfind(|line| line.starts_with("  Ben Cole: "));
         assert_contains(question.unwrap(), "may count, but it is missing");
@@ -223,7 +200,7 @@ fn the_worksheets_time_is_found_in_any_column() {
                   Participant 2,2026-12-01 20:00,Ben Cole,Submitted,,10\n";
     let class = TestClass::new(roster);
     class.submit(&format!("{MOODLE_FOLDER}/raft.rs"), 7);
-    class.run_expecting_question(&[], "Anna Bell's upload of 2026-12-01 20:00 may count");
+    class.run_expecting_question("", "Anna Bell's upload of 2026-12-01 20:00 may count");
 }
 
 #[test]
@@ -234,7 +211,7 @@ fn submittys_active_version_counts() {
         class.write("handins/abell/user_assignment_settings.json", settings);
         class.submit("abell/1/raft.rs", 1);
         class.submit("abell/2/raft.rs", 2);
-        class.run_expecting_points(&[], &[points, ""]);
+        class.run_expecting_points("", &[points, ""]);
         assert_eq!(class.rows("ledger.csv").len(), 3);
     }
 }
@@ -249,7 +226,7 @@ fn a_canvas_group_shares_its_upload() {
         class.submit("dunncara_5_105_raft.rs", 2);
         // With Ben's ID, the names are inconsistent, so it is unclear whose the files are.
         class.submit(&format!("team1_{id}_103_raft.rs"), 5);
-        assert_eq!(class.run(&[]).is_ok(), id == 3);
+        assert_eq!(class.run("").is_ok(), id == 3);
         assert_eq!(class.points()[1..4], expected[1..]);
     }
 }
@@ -270,10 +247,10 @@ fn the_zip_file_of_the_export_is_not_a_submission() {
             .unwrap();
     }
     zip.finish().unwrap();
-    assert_contains(&class.run(&[]).unwrap(), "Ignored files (1): all.zip");
+    assert_contains(&class.run("").unwrap(), "Ignored files (1): all.zip");
     assert_eq!(class.points(), ["1", "3"]);
     fs::remove_file(class.path("handins/b@x.edu_2_a.tar")).unwrap();
-    assert_contains(&class.run(&[]).unwrap_err(), "all.zip is in the way");
+    assert_contains(&class.run("").unwrap_err(), "all.zip is in the way");
 }
 
 #[test]
@@ -283,12 +260,12 @@ fn a_rebased_commit_is_late_only_if_the_instructor_says_so() {
         ("Anna", ON_TIME_UNIX_SECONDS - DAY, RAFT_PATH, "/"),
         ("Anna", ON_TIME_UNIX_SECONDS, RAFT_PATH, "/////"),
     ];
-    create_git_history(&class.path("handins/abell"), &commits);
-    git(&class, "handins/abell", "reset -q");
-    git(&class, "handins/abell", "rebase -q --force-rebase HEAD~1");
-    let args = [&LATE_RULE_ARGS[..], &["--attempt", "on-time"]].concat();
+    class.create_history("handins/abell", &commits);
+    class.git("handins/abell", "reset -q");
+    class.git("handins/abell", "rebase -q --force-rebase HEAD~1");
+    let args = format!("{LATE_RULE_ARGS} --attempt on-time");
     let question = "it was committed on time, and rebased or amended 9 days late";
     class.run_expecting_question(&args, question);
     class.append_correction(&[("student", "abell"), ("days late", "0")]);
-    class.run_expecting_points(&[], &["5", ""]);
+    class.run_expecting_points("", &["5", ""]);
 }

@@ -3,7 +3,7 @@
 use super::world::{DAY, DEADLINE_UNIX_SECONDS, HOUR, Person, Team, Upload, UploadKind};
 use crate::course::tests_of;
 use crate::model::lms::{self, CourseSystem};
-use crate::tests::{TestClass, create_git_history, pack, pack_raft_source};
+use crate::tests::{TestClass, pack, pack_raft_source};
 use grade::lab::LabPart;
 use jiff::Timestamp;
 use rand::RngExt;
@@ -315,7 +315,7 @@ fn write_clone(class: &TestClass, team: &mut Team, count: usize, now: i64) {
         commits.push((&**login, time, path, &**source));
     }
     commits.push(("The TA", DEADLINE_UNIX_SECONDS + now, "FEEDBACK.md", "Good"));
-    let hashes = create_git_history(&class.path("handins").join(&clone), &commits);
+    let hashes = class.create_history(&format!("handins/{clone}"), &commits);
     for (upload, hash) in team.uploads[..count].iter_mut().zip(hashes) {
         upload.file = Some(format!("{clone}@{}", &hash[..8]));
         upload.downloaded_as = upload.file.clone();

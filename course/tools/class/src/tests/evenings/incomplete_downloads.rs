@@ -35,14 +35,14 @@ impl<'a> GradingSession<'a> {
                 session.create_results_folder();
                 session.correct_students(time, last_time, &mut rng);
             }
-            session.run(if rng.random() { &["--list"] } else { &[] });
+            session.run(if rng.random() { "--list" } else { "" });
             time = rng.random_range(time / HOUR..=last_time / HOUR) * HOUR;
         }
         session.download(&downloads, last_time);
         if rng.random() {
-            session.run(&["--list"]);
+            session.run("--list");
         }
-        session.run(&[]);
+        session.run("");
         session.compare_with_new_folder();
     }
 
@@ -133,7 +133,7 @@ impl<'a> GradingSession<'a> {
         fs::remove_dir_all(self.class.path("results")).unwrap();
         self.class.write_corrections(corrections);
         self.create_results_folder();
-        self.run(&[]);
+        self.run("");
         let mut new_points = self.class.points().into_iter();
         for team in &self.teams {
             for person in &team.members {
