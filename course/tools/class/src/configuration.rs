@@ -83,8 +83,27 @@ impl StoredSettings {
             let seconds = deadline.timestamp().as_second();
             journal.earlier_deadlines.insert(seconds);
         }
-        if self.has_graded {
-            record_changed_rules(previous, settings, arguments, journal)?;
+        if !self.has_graded {
+            return Ok(());
+        }
+
+        let policy = settings.late_policy()?;
+        // An invalid stored deadline or zone is being replaced in this run.
+        let old_policy = previous.late_policy().or_else(|_| settings.late_policy())?;
+        let graded_limits = &mut journal.graded_time_limits;
+        // Releases up to c48ba3b0 did not record the limits with which they graded.
+        if graded_limits.is_empty() {
+            graded_limits.insert(old_policy.time_limits());
+        }
+        // Limits that were given up can come back with an old command from the shell's history.
+        let has_returned = policy.time_limits() != old_policy.time_limits()
+            && graded_limits.contains(&policy.time_limits());
+        if arguments.retest
+            || settings.attempt != previous.attempt
+            || policy.is_stricter_than(&old_policy) && !has_returned
+            || settings.grader.scoring_options() != previous.grader.scoring_options()
+        {
+            journal.rules_revision += 1;
         }
         Ok(())
     }
@@ -193,34 +212,6 @@ fn mention_remembered_options(
         "{}. The results folder remembers --{name}. To reset it, pass --forget {name}.",
         first_line.trim_end_matches('.')
     )
-}
-
-/// Records in the `journal` how the rules changed after the class was graded.
-fn record_changed_rules(
-    previous: &Settings,
-    settings: &Settings,
-    arguments: &Arguments,
-    journal: &mut Journal,
-) -> Result<()> {
-    let policy = settings.late_policy()?;
-    // An invalid stored deadline or zone is being replaced in this run.
-    let old_policy = previous.late_policy().or_else(|_| settings.late_policy())?;
-    let graded_limits = &mut journal.graded_time_limits;
-    // Releases up to c48ba3b0 did not record the limits with which they graded.
-    if graded_limits.is_empty() {
-        graded_limits.insert(old_policy.time_limits());
-    }
-    // Limits that were given up can come back with an old command from the shell's history.
-    let has_returned = policy.time_limits() != old_policy.time_limits()
-        && graded_limits.contains(&policy.time_limits());
-    if arguments.retest
-        || settings.attempt != previous.attempt
-        || policy.is_stricter_than(&old_policy) && !has_returned
-        || settings.grader.scoring_options() != previous.grader.scoring_options()
-    {
-        journal.rules_revision += 1;
-    }
-    Ok(())
 }
 
 /// Fails if the results folder has graded another part of the lab, because that part's corrections

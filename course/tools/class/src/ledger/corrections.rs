@@ -246,13 +246,7 @@ impl Corrections {
             "this correction needs a name in the student column"
         );
         if let Some(file) = &cells.file {
-            let is_legacy = seen.is_legacy && !cells.has_counts_or_owner();
-            let semantics = if is_legacy {
-                semantics
-            } else {
-                CorrectionSemantics::Current
-            };
-            self.add_file_corrections(line.number, &cells, file, data, is_legacy, semantics)?;
+            self.add_file_corrections(line.number, &cells, file, data, seen, semantics)?;
         } else {
             ensure!(
                 !cells.has_counts_or_owner(),
@@ -299,9 +293,10 @@ impl Corrections {
         cells: &ParsedLine,
         file: &MatchingUploads,
         data: &ClassData<'_>,
-        is_legacy: bool,
+        seen: &CorrectionLineRecord,
         semantics: CorrectionSemantics,
     ) -> Result<()> {
+        let is_legacy = seen.is_legacy && !cells.has_counts_or_owner();
         let mut counts = cells.counts;
         ensure!(
             counts != Some(true) || file.existing_when_written.len() < 2,
@@ -325,7 +320,7 @@ impl Corrections {
             let authors: Vec<usize> = claims.map(|claim| claim.student).collect();
             let are_authors = !authors.is_empty() && students.iter().all(|s| authors.contains(s));
             let says_more = cells.days_late.is_some() || counts.is_some();
-            if semantics == CorrectionSemantics::Legacy || !are_authors {
+            if is_legacy && semantics == CorrectionSemantics::Legacy || !are_authors {
                 self.assignments.push(assign(students, true));
             } else if students.is_empty() {
                 counts = Some(false);

@@ -25,7 +25,7 @@ use crate::model::lms;
 use crate::model::submission::Submission;
 use handin::Solution;
 use std::cmp::Reverse;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 
 /// The table of all uploads. It says who made each one, how late it is, and whether it is graded.
 #[derive(Default)]
@@ -140,6 +140,16 @@ impl Ledger {
         let ownership = Ownership::new(data, corrections);
         let ids = 0..data.submissions.len();
         let claims = Vec::from_iter(ids.map(|id| ownership.claims(id)));
+        let days_late_by_student = Index::new(&corrections.days_late, |line| match &line.subject {
+            DaysLateTarget::File(file) => {
+                let owners = file
+                    .existing_when_written
+                    .iter()
+                    .flat_map(|&id| &claims[id]);
+                owners.map(|claim| claim.student).collect()
+            }
+            DaysLateTarget::Student { student, .. } => vec![*student],
+        });
         let builder = LedgerBuilder {
             data,
             corrections,
@@ -149,14 +159,7 @@ impl Ledger {
             verdicts_by_upload: Index::new(&corrections.verdicts, |line| {
                 line.file.existing_when_written.clone()
             }),
-            days_late_by_upload: Index::new(&corrections.days_late, |line| match &line.subject {
-                DaysLateTarget::File(file) => file.existing_when_written.clone(),
-                DaysLateTarget::Student { .. } => Vec::new(),
-            }),
-            days_late_by_student: Index::new(&corrections.days_late, |line| match line.subject {
-                DaysLateTarget::File(_) => None,
-                DaysLateTarget::Student { student, .. } => Some(student),
-            }),
+            days_late_by_student,
             ownership,
             staff: Staff::find(data.submissions),
         };
@@ -219,7 +222,6 @@ struct LedgerBuilder<'a> {
     claims: Vec<Vec<AuthorClaim>>,
     uploads_by_student: Index<usize>,
     verdicts_by_upload: Index<usize>,
-    days_late_by_upload: Index<usize>,
     days_late_by_student: Index<usize>,
     staff: Staff<'a>,
 }
@@ -323,11 +325,7 @@ impl LedgerBuilder<'_> {
 
     /// Returns the `days late` corrections about the student or the student's uploads, in order.
     fn list_days_late(&self, student: usize) -> Vec<&DaysLateCorrection> {
-        let mut lines = BTreeSet::from_iter(self.days_late_by_student.get(&student));
-        for id in self.uploads_by_student.get(&student) {
-            lines.extend(self.days_late_by_upload.get(id));
-        }
-        let lines = lines.into_iter();
+        let lines = self.days_late_by_student.get(&student).iter();
         lines
             .map(|&line| &self.corrections.days_late[line])
             .collect()
