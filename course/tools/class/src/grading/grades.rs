@@ -400,7 +400,7 @@ impl GraderMessage<'_> {
 fn describe_graded_submission(record: &StudentRecord, policy: &LatePolicy) -> Option<String> {
     // Count only the uploads that were downloaded. A placeholder for missing versions can stand for
     // any number of them.
-    let is_listed = |attempt: &&Attempt| attempt.submission.identity.fingerprint.is_some();
+    let is_listed = |attempt: &&Attempt| attempt.submission.was_downloaded();
     let count = record.attempts.iter().filter(is_listed).count();
     let has = |decision| record.attempts.iter().any(|a| a.decision == decision);
     if count < 2 || record.has_assumption {

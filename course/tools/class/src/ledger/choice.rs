@@ -201,14 +201,7 @@ impl UploadChooser<'_> {
         }
         let mut rivals = accepted.to_vec();
         // Uploads that no run has seen are left to the review of the grade.
-        rivals.retain(|&index| {
-            index == last
-                || self.attempts[index]
-                    .submission
-                    .identity
-                    .fingerprint
-                    .is_some()
-        });
+        rivals.retain(|&index| index == last || self.attempts[index].submission.was_downloaded());
         if rivals.len() == 1 {
             return Ok(Choice::settled(last));
         }
@@ -425,21 +418,14 @@ impl UploadChooser<'_> {
             return Ok(tied[0]);
         };
         let attempt = &self.attempts[first];
-        let differs = |other: &&Attempt| !attempt.has_same_code(other);
-        match others
-            .iter()
-            .map(|&index| &self.attempts[index])
-            .find(differs)
-        {
-            Some(other) => {
-                let fact = format!("either {} or {} may be newer", attempt.file, other.file);
-                Err(Doubt::about_which_counts(
-                    fact,
-                    rivals.iter().map(|&index| &self.attempts[index]),
-                ))
-            }
-            None => Ok(first),
-        }
+        let differs = |&&index: &&usize| !attempt.has_same_code(&self.attempts[index]);
+        let Some(&other) = others.iter().find(differs) else {
+            return Ok(first);
+        };
+        let other = &self.attempts[other];
+        let fact = format!("either {} or {} may be newer", attempt.file, other.file);
+        let rivals = rivals.iter().map(|&index| &self.attempts[index]);
+        Err(Doubt::about_which_counts(fact, rivals))
     }
 }
 

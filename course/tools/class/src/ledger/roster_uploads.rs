@@ -138,7 +138,7 @@ fn add_autolab_time(
     time: Result<Timestamp, String>,
     as_of_run: u32,
 ) {
-    ids.retain(|&id| uploads[id].identity.fingerprint.is_some());
+    ids.retain(|&id| uploads[id].was_downloaded());
     let is_described = |version: &Submission| version.identity.first_run <= as_of_run;
     let versions = ids.iter().map(|&id| &uploads[id]);
     let described = versions.filter(|version| is_described(version));

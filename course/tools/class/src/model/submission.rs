@@ -218,6 +218,11 @@ impl Submission {
         self.missing_because.is_some()
     }
 
+    /// Returns whether this run or an earlier one has seen the upload's files.
+    pub fn was_downloaded(&self) -> bool {
+        self.identity.fingerprint.is_some()
+    }
+
     /// Returns whether the upload is missing, and the results folder has no copy of its solution.
     pub fn is_lost(&self) -> bool {
         self.is_missing() && self.kept_contents.solution().is_none()
