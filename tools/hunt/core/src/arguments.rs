@@ -111,8 +111,6 @@ impl Arguments {
             "remember" => self.remember = true,
             "last-failed-part" => self.last_failed_part = true,
             FORK_SERVER_OPTION => self.fork_server = true,
-            // Accepted for compatibility. The RPCs of every run are checked anyway.
-            "judge-all" => {}
             _ => return Err("unknown option; see --help".into()),
         }
         Ok(())
@@ -150,7 +148,7 @@ mod tests {
 
     #[test]
     fn values_follow_a_space_or_an_equals_sign() {
-        let arguments = parse("--seed=7 --judge-all --shrink 0 --snapshots").unwrap();
+        let arguments = parse("--seed=7 --shrink 0 --snapshots").unwrap();
         assert_eq!(arguments.seed, Some(7));
         assert_eq!((arguments.seconds, arguments.shrink), (60, 0));
         assert!(arguments.snapshots);
