@@ -26,8 +26,6 @@ Variables:
                 The time limit of each hunt, for generated and styles (default: 60)
   STYLES=NAMES  The wire formats and the solutions in course/right, for styles (default: all)
   RUNS=N        The number of runs for each mutant, for times (default: 1000)
-  SHARES=TEXT   The weight of each fault, alone and combined with others, for times. An example is
-                \"adaptive 10 0, crash 0 1, any 1\"
 
 The exit code is 1 if a survey misses an expected result, and 2 if it cannot run.";
 

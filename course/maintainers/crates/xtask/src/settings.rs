@@ -15,7 +15,6 @@ pub struct Settings {
     /// How long to hunt a correct solution, in place of a fixed number of runs.
     pub hunt_seconds: Option<u64>,
     pub survey_run_count: u64,
-    pub fault_weights: Option<String>,
     pub styles: Vec<String>,
     pub grading_time: Option<String>,
     pub part: Option<String>,
@@ -44,7 +43,6 @@ impl Settings {
                 .unwrap_or(default_seconds_per_mutant),
             hunt_seconds,
             survey_run_count: read_count("RUNS")?.unwrap_or(1000),
-            fault_weights: read_text("SHARES"),
             styles: styles.split_whitespace().map(String::from).collect(),
             grading_time: read_text("TIME"),
             part: read_text("PART"),

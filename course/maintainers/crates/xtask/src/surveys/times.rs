@@ -44,9 +44,6 @@ fn print_row(context: &Context<'_>, mutant: &Solution) -> Result<u64> {
     let binary = build_hunt(context, package)?;
     let run_count = context.settings.survey_run_count;
     let mut command = cmd!(context.shell, "{binary} --survey").arg(run_count.to_string());
-    if let Some(weights) = &context.settings.fault_weights {
-        command = command.args(["--shares", weights]);
-    }
     if package != "raft" {
         command = command.arg("--snapshots");
     }
