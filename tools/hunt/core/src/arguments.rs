@@ -3,7 +3,6 @@
 
 use crate::fork_server::FORK_SERVER_OPTION;
 use crate::scenario::Scenario;
-use crate::scenario_generator::FaultWeights;
 use harness::DebuggerStop;
 use lexopt::{Arg, Error, Parser, ValueExt};
 use std::num::NonZeroU64;
@@ -46,8 +45,6 @@ pub(crate) struct Arguments {
     /// "passed" or "failed", the microseconds taken, the scenario, the first line of the
     /// failure, and the checker that diagnosed it ("-" if none did).
     pub(crate) survey: Option<u64>,
-    /// The sampling weights of the faults in a survey, such as "crash 1 2, any 1".
-    pub(crate) shares: Option<FaultWeights>,
     /// Leave the failures of a survey undiagnosed, so that its runs take as long as a hunt's.
     pub(crate) no_diagnoses: bool,
     /// The exit code if the only failure is that the solution is too slow. It is 1 by default.
@@ -105,7 +102,6 @@ impl Arguments {
             "stop" => self.stop = Some(parser.value()?.parse_with(parse_breakpoint)?),
             "sites" => self.sites = Some(parser.value()?.into()),
             "survey" => self.survey = Some(parser.value()?.parse()?),
-            "shares" => self.shares = Some(parser.value()?.parse()?),
             "no-diagnoses" => self.no_diagnoses = true,
             "slow-exit-code" => self.slow_exit_code = parser.value()?.parse()?,
             "remember" => self.remember = true,
@@ -126,8 +122,8 @@ impl Arguments {
         if self.seed.is_none() && (self.stop.is_some() || self.sites.is_some()) {
             return Err("--stop and --sites need --seed");
         }
-        if self.survey.is_none() && (self.shares.is_some() || self.no_diagnoses) {
-            return Err("--shares and --no-diagnoses need --survey");
+        if self.survey.is_none() && self.no_diagnoses {
+            return Err("--no-diagnoses needs --survey");
         }
         Ok(())
     }

@@ -68,10 +68,9 @@ fn run_selected_mode(runner: &TrialRunner, arguments: Arguments) -> ExitCode {
         };
     }
 
-    let weights = arguments.shares.unwrap_or_default();
     let scenario_for_seed = |seed| match &arguments.scenario {
         Some(scenario) => scenario.clone(),
-        None => Scenario::generate_with_weights(&weights, seed, arguments.snapshots),
+        None => Scenario::generate(seed, arguments.snapshots),
     };
     if let Some(count) = arguments.survey {
         let first_seed = arguments.first_seed.unwrap_or(1);

@@ -61,7 +61,7 @@ macro_rules! faults {
 
             /// The sampling weights of trials that focus on this fault: first with no other faults,
             /// and then combined with random ones.
-            pub(crate) fn default_weights(self) -> [u32; 2] {
+            pub(crate) fn weights(self) -> [u32; 2] {
                 match self {
                     $(Fault::$variant => $weights,)*
                     $(Fault::$retired)|* => [0, 0],

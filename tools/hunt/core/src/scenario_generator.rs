@@ -6,14 +6,12 @@
 use crate::fault::Fault;
 use crate::random::pick;
 use crate::scenario::Scenario;
-use crate::scenario_syntax::{ParseScenarioError, parse_fault, split_list};
 use cluster::Steps;
 use harness::Strategy;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
-use std::str::FromStr;
 
 // One element of each list is chosen uniformly, so repeating a value makes it more likely.
 
@@ -51,9 +49,8 @@ const SNAPSHOT_THRESHOLD_CHOICES: [usize; 7] = [50, 50, 100, 100, 100, 200, 400]
 /// can mask the bug that another would expose.
 const FAULT_COUNT_CHOICES: [usize; 13] = [1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 4, 6];
 
-/// The default sampling weight of [`FaultFocus::Unfocused`], which is a trial whose faults are all
-/// chosen uniformly at random.
-const DEFAULT_UNFOCUSED_WEIGHT: u32 = 5;
+/// The sampling weight of [`FaultFocus::Unfocused`]. The other weights are in the table of faults.
+const UNFOCUSED_WEIGHT: u32 = 5;
 
 /// The fault that a trial is guaranteed to have.
 #[derive(Clone, Copy)]
@@ -66,107 +63,40 @@ enum FaultFocus {
     Unfocused,
 }
 
-/// The relative frequencies with which trials focus on each kind of fault.
-///
-/// The text form is a list such as "adaptive 10 0, crash 0 1, any 1". The first number
-/// after a fault is the weight of trials that have only that fault. The second is the weight of
-/// trials that combine it with random other faults. The number after "any" is the weight of trials
-/// whose faults are all random.
-#[derive(Clone, Debug)]
-pub(crate) struct FaultWeights {
-    per_fault: Vec<(Fault, [u32; 2])>,
-    unfocused: u32,
-}
-
-impl Default for FaultWeights {
-    fn default() -> FaultWeights {
-        let per_fault = Fault::ALL.map(|fault| (fault, fault.default_weights()));
-        FaultWeights {
-            per_fault: per_fault.to_vec(),
-            unfocused: DEFAULT_UNFOCUSED_WEIGHT,
-        }
-    }
-}
-
-impl FromStr for FaultWeights {
-    type Err = ParseScenarioError;
-
-    fn from_str(text: &str) -> Result<FaultWeights, ParseScenarioError> {
-        let mut weights = FaultWeights {
-            per_fault: Vec::new(),
-            unfocused: 0,
-        };
-        for item in split_list(text) {
-            let invalid = || {
-                let expected = "expected a fault's name and two weights, or \"any\" and one weight";
-                ParseScenarioError::new(item, expected)
-            };
-            let (rest, last_weight) = split_trailing_number(item).ok_or_else(invalid)?;
-            if rest == "any" {
-                weights.unfocused = last_weight;
-            } else {
-                let (name, first_weight) = split_trailing_number(rest).ok_or_else(invalid)?;
-                let fault = parse_fault(name)?;
-                weights.per_fault.push((fault, [first_weight, last_weight]));
-            }
-        }
-        Ok(weights)
-    }
-}
-
-fn split_trailing_number(text: &str) -> Option<(&str, u32)> {
-    let (rest, number) = text.rsplit_once(' ')?;
-    Some((rest, number.parse().ok()?))
-}
-
-impl FaultWeights {
-    fn choose_focus(&self, rng: &mut StdRng) -> FaultFocus {
+impl FaultFocus {
+    fn choose(rng: &mut StdRng) -> FaultFocus {
         let mut choices = Vec::new();
-        for &(fault, [alone, combined]) in &self.per_fault {
+        for fault in Fault::ALL {
+            let [alone, combined] = fault.weights();
             choices.push((FaultFocus::Only(fault), alone));
             choices.push((FaultFocus::Including(fault), combined));
         }
-        choices.push((FaultFocus::Unfocused, self.unfocused));
-        match choices.choose_weighted(rng, |(_, weight)| *weight) {
-            Ok((focus, _)) => *focus,
-            // All weights are zero.
-            Err(_) => FaultFocus::Unfocused,
-        }
+        choices.push((FaultFocus::Unfocused, UNFOCUSED_WEIGHT));
+        let (focus, _) = choices
+            .choose_weighted(rng, |(_, weight)| *weight)
+            .expect("some weights are positive");
+        *focus
     }
 }
 
 impl Scenario {
     /// Generates the scenario for a seed. If `snapshots` is true, most scenarios enable snapshots.
-    pub fn generate(seed: u64, snapshots: bool) -> Scenario {
-        Scenario::generate_with_weights(&FaultWeights::default(), seed, snapshots)
-    }
-
-    /// Like [`Scenario::generate`], but always with three, five or seven servers.
-    pub fn generate_for_grading(seed: u64, snapshots: bool) -> Scenario {
+    pub(crate) fn generate(seed: u64, snapshots: bool) -> Scenario {
         let rng = &mut StdRng::seed_from_u64(seed);
-        Scenario::generate_with_odd_cluster(&FaultWeights::default(), rng, snapshots)
-    }
-
-    /// Like [`Scenario::generate`], but with custom weights for the faults.
-    pub(crate) fn generate_with_weights(
-        weights: &FaultWeights,
-        seed: u64,
-        snapshots: bool,
-    ) -> Scenario {
-        let rng = &mut StdRng::seed_from_u64(seed);
-        let mut scenario = Scenario::generate_with_odd_cluster(weights, rng, snapshots);
+        let mut scenario = Scenario::generate_with_odd_cluster(rng, snapshots);
         if scenario.servers < 7 && rng.random_ratio(1, EVEN_CLUSTER_ONE_IN) {
             scenario.servers += 1;
         }
         scenario
     }
 
+    /// Like [`Scenario::generate`], but always with three, five or seven servers.
+    pub(crate) fn generate_for_grading(seed: u64, snapshots: bool) -> Scenario {
+        Scenario::generate_with_odd_cluster(&mut StdRng::seed_from_u64(seed), snapshots)
+    }
+
     /// Generates a scenario with an odd number of servers.
-    fn generate_with_odd_cluster(
-        weights: &FaultWeights,
-        rng: &mut StdRng,
-        snapshots: bool,
-    ) -> Scenario {
+    fn generate_with_odd_cluster(rng: &mut StdRng, snapshots: bool) -> Scenario {
         // An occasional trial measures election timeouts. Other faults would distort the result.
         if rng.random_ratio(1, 200) {
             return Scenario {
@@ -196,7 +126,7 @@ impl Scenario {
             millis,
             strategy,
             snapshots_at,
-            faults: choose_faults(weights, rng),
+            faults: choose_faults(rng),
             steps: Steps::NONE,
         };
         scenario.meet_fault_prerequisites();
@@ -227,13 +157,13 @@ impl Scenario {
     }
 }
 
-fn choose_faults(weights: &FaultWeights, rng: &mut StdRng) -> BTreeSet<Fault> {
+fn choose_faults(rng: &mut StdRng) -> BTreeSet<Fault> {
     let count = pick(&FAULT_COUNT_CHOICES, rng);
     let mut candidates = Fault::ALL.to_vec();
     candidates.retain(|fault| ![Fault::ServerAlone, Fault::Adaptive].contains(fault));
     candidates.shuffle(rng);
     candidates.truncate(count);
-    match weights.choose_focus(rng) {
+    match FaultFocus::choose(rng) {
         FaultFocus::Only(fault) => candidates = vec![fault],
         FaultFocus::Including(fault) => candidates.push(fault),
         FaultFocus::Unfocused => {}

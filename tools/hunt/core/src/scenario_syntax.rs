@@ -21,7 +21,7 @@ const EXPECTED_SETTINGS_MESSAGE: &str = "expected settings before the colon, suc
 pub struct ParseScenarioError(String);
 
 impl ParseScenarioError {
-    pub(crate) fn new(invalid_part: &str, explanation: &str) -> ParseScenarioError {
+    fn new(invalid_part: &str, explanation: &str) -> ParseScenarioError {
         ParseScenarioError(format!(
             "{invalid_part:?} is not valid in a scenario: {explanation}"
         ))
@@ -133,14 +133,14 @@ impl Scenario {
 }
 
 /// Splits a comma-separated list into trimmed, non-empty items.
-pub(crate) fn split_list(text: &str) -> impl Iterator<Item = &str> {
+fn split_list(text: &str) -> impl Iterator<Item = &str> {
     text.split(',')
         .map(str::trim)
         .filter(|item| !item.is_empty())
 }
 
 /// Looks up a fault by name. The error lists all valid names.
-pub(crate) fn parse_fault(name: &str) -> Result<Fault, ParseScenarioError> {
+fn parse_fault(name: &str) -> Result<Fault, ParseScenarioError> {
     let mut known_faults = Fault::ALL.iter().chain(Fault::RETIRED);
     if let Some(fault) = known_faults.find(|fault| fault.name() == name) {
         return Ok(*fault);

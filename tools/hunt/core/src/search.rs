@@ -56,8 +56,8 @@ pub struct FinishedSearch {
 }
 
 impl Search {
-    /// Runs trials with scenarios from [`Scenario::generate_for_grading`] until one fails or the
-    /// time runs out, and then shrinks any failure.
+    /// Runs trials with three, five or seven servers until one fails or the time runs out, and then
+    /// shrinks any failure.
     ///
     /// `run_trial` is called from several threads at once.
     pub fn find_for_grading(
