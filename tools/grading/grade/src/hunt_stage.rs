@@ -179,12 +179,12 @@ mod tests {
     fn a_failure_counts_only_if_it_recurs() {
         let recurring = run_fake_trial([Some("Order: a\nfirst"), Some("Order: a\nsecond")]);
         assert_eq!(recurring.failure.unwrap().to_string(), "Order: a\nfirst");
-        assert_eq!(recurring.warning, None);
+        assert!(recurring.warnings.is_empty());
 
         for second_failure in [None, Some("Liveness: b")] {
             let flaky = run_fake_trial([Some("Order: a"), second_failure]);
             assert_eq!(flaky.failure, None);
-            assert!(flaky.warning.unwrap().contains("costs no points: Order: a"));
+            assert!(flaky.warnings[0].contains("costs no points: Order: a"));
         }
         assert_eq!(run_fake_trial([None, Some("Order: a")]).failure, None);
     }
