@@ -4,11 +4,12 @@ use crate::arguments::{Arguments, HELP_TEXT};
 use crate::batch::default_worker_count;
 use crate::commands::{replay_trial, run_hunt};
 use crate::last_failure::{LastFailure, last_failed_part};
-use crate::runner::{HuntTarget, RunnerConfig, TrialRunner};
+use crate::runner::{HuntTarget, TrialRunner};
 use crate::scenario::Scenario;
 use crate::search::Search;
 use crate::survey::run_survey;
 use crate::trial::Trial;
+use std::error::Error;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -22,50 +23,34 @@ pub fn main(target: &'static HuntTarget) -> ExitCode {
     if harness::is_child() {
         return harness::run(std::slice::from_ref(&target.test));
     }
-    let arguments = match Arguments::parse(lexopt::Parser::from_env()) {
-        Ok(arguments) => arguments,
-        Err(error) => {
-            eprintln!("hunt: {error}");
-            return ExitCode::from(CANNOT_HUNT_EXIT_CODE);
-        }
-    };
+    run_selected_mode(target).unwrap_or_else(|error| {
+        eprintln!("hunt: {error}");
+        ExitCode::from(CANNOT_HUNT_EXIT_CODE)
+    })
+}
+
+fn run_selected_mode(target: &'static HuntTarget) -> Result<ExitCode, Box<dyn Error>> {
+    let arguments = Arguments::parse(lexopt::Parser::from_env())?;
     if arguments.help {
         print!("{HELP_TEXT}");
-        return ExitCode::SUCCESS;
+        return Ok(ExitCode::SUCCESS);
     }
     if arguments.last_failed_part {
         println!("{}", last_failed_part().unwrap_or_default());
-        return ExitCode::SUCCESS;
+        return Ok(ExitCode::SUCCESS);
     }
     if !harness::CAN_SIMULATE {
-        eprintln!("hunt: {}", lab::SIMULATION_NEEDS_LINUX);
-        return ExitCode::from(CANNOT_HUNT_EXIT_CODE);
+        return Err(lab::SIMULATION_NEEDS_LINUX.into());
     }
-    if let Err(error) = harness::warns_of_inferred_findings() {
-        eprintln!("hunt: {error}");
-        return ExitCode::from(CANNOT_HUNT_EXIT_CODE);
-    }
-    let Ok(binary) = std::env::current_exe() else {
-        eprintln!("hunt: cannot find the path of the running binary");
-        return ExitCode::from(CANNOT_HUNT_EXIT_CODE);
-    };
-    let runner = TrialRunner::new(RunnerConfig {
-        target,
-        binary,
-        snapshots: arguments.snapshots,
-        explains_every_failure: arguments.survey.is_some() && !arguments.no_diagnoses,
-        breakpoint: arguments.stop,
-        sites_file: arguments.sites.clone(),
-    });
-    run_selected_mode(&runner, arguments)
-}
-
-fn run_selected_mode(runner: &TrialRunner, arguments: Arguments) -> ExitCode {
+    harness::warns_of_inferred_findings()?;
+    let binary =
+        std::env::current_exe().map_err(|_| "cannot find the path of the running binary")?;
+    let runner = &TrialRunner::new(target, &arguments, binary);
     if arguments.fork_server {
-        return match runner.act_as_fork_server() {
+        return Ok(match runner.act_as_fork_server() {
             Ok(()) => ExitCode::SUCCESS,
             Err(_) => ExitCode::from(CANNOT_HUNT_EXIT_CODE),
-        };
+        });
     }
 
     let scenario_for_seed = |seed| match &arguments.scenario {
@@ -75,14 +60,15 @@ fn run_selected_mode(runner: &TrialRunner, arguments: Arguments) -> ExitCode {
     if let Some(count) = arguments.survey {
         let first_seed = arguments.first_seed.unwrap_or(1);
         run_survey(runner, first_seed..first_seed + count, &scenario_for_seed);
-        return ExitCode::SUCCESS;
+        return Ok(ExitCode::SUCCESS);
     }
     let last_failure = arguments
         .remember
         .then(|| LastFailure::open(runner.lab_argument()));
     if let Some(seed) = arguments.seed {
         let scenario = scenario_for_seed(seed);
-        return replay_trial(runner, &Trial { seed, scenario }, last_failure.as_ref());
+        let trial = Trial { seed, scenario };
+        return Ok(replay_trial(runner, &trial, last_failure.as_ref()));
     }
 
     let search = Search {
@@ -91,13 +77,13 @@ fn run_selected_mode(runner: &TrialRunner, arguments: Arguments) -> ExitCode {
         shrinking: Duration::from_secs(arguments.shrink),
         workers: default_worker_count(),
         snapshots: arguments.snapshots,
-        scenario: arguments.scenario,
+        scenario: arguments.scenario.clone(),
     };
-    run_hunt(
+    Ok(run_hunt(
         runner,
         &search,
         arguments.runs,
         arguments.slow_exit_code,
         last_failure.as_ref(),
-    )
+    ))
 }

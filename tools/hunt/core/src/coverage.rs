@@ -72,7 +72,7 @@ impl Check {
 }
 
 /// How often each safety check and audit ran in one trial.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Coverage {
     /// How often each check that applies to the trial ran.
     counts: BTreeMap<Check, u64>,

@@ -3,7 +3,6 @@
 //!
 //! Requests and outcomes are exchanged as lines of JSON on the server's stdin and stdout.
 
-use crate::coverage::Coverage;
 use crate::trial::{FinishedTrial, Trial};
 use serde::{Deserialize, Serialize};
 use std::fs::File;
@@ -22,16 +21,6 @@ struct TrialRequest {
     seed: u64,
     scenario: String,
     options: TrialOptions,
-}
-
-/// The fork server's answer.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct TrialResponse {
-    pub(crate) outcome: FinishedTrial,
-    /// How often each check ran in the trial, if it passed.
-    pub(crate) coverage: Option<Coverage>,
-    /// Whether one of the warnings is about leaked threads.
-    pub(crate) has_leaked: bool,
 }
 
 /// Switches for the slow parts of a trial, which are not always needed.
@@ -68,7 +57,7 @@ impl ForkServer {
         &mut self,
         trial: &Trial,
         options: TrialOptions,
-    ) -> io::Result<TrialResponse> {
+    ) -> io::Result<FinishedTrial> {
         let request = TrialRequest {
             seed: trial.seed,
             scenario: trial.scenario.to_string(),
@@ -91,7 +80,7 @@ impl Drop for ForkServer {
 
 /// The fork server's main loop, which handles requests until stdin is closed.
 pub(crate) fn serve_requests(
-    run_trial: impl Fn(&Trial, TrialOptions) -> TrialResponse,
+    run_trial: impl Fn(&Trial, TrialOptions) -> FinishedTrial,
 ) -> io::Result<()> {
     harness::prepare_to_fork();
     // Bypass the standard library's shared stdin reader, because the forked children use it.
@@ -102,8 +91,8 @@ pub(crate) fn serve_requests(
             seed: request.seed,
             scenario: request.scenario.parse().map_err(io::Error::other)?,
         };
-        let response = run_trial(&trial, request.options);
-        writeln!(io::stdout(), "{}", serde_json::to_string(&response)?)?;
+        let outcome = run_trial(&trial, request.options);
+        writeln!(io::stdout(), "{}", serde_json::to_string(&outcome)?)?;
     }
     Ok(())
 }

@@ -1,11 +1,10 @@
 //! Runs each trial in a process of its own, which is either forked or newly started.
 
-use crate::coverage::{Coverage, CoverageTotals};
-use crate::fork_server::{ForkServer, TrialOptions, TrialResponse, serve_requests};
+use crate::arguments::Arguments;
+use crate::coverage::CoverageTotals;
+use crate::fork_server::{ForkServer, TrialOptions, serve_requests};
 use crate::trial::{FinishedTrial, Trial};
-use harness::{
-    DebuggerStop, Launcher, LeakPolicy, SimulatedRun, Test, TestFailure, TestRun, TrustLevel,
-};
+use harness::{Launcher, LeakPolicy, SimulatedRun, Test, TestFailure, TestRun, TrustLevel};
 use parking_lot::Mutex;
 use std::io;
 use std::path::PathBuf;
@@ -24,28 +23,15 @@ pub struct HuntTarget {
     /// The argument that selects this target in `make hunt`, such as "LAB=2".
     pub lab: &'static str,
     /// The `make hunt` argument that selects this target with snapshots enabled, such as "LAB=3B".
-    /// It is `None` if the target does not support snapshots.
-    pub lab_with_snapshots: Option<&'static str>,
-}
-
-/// The settings that are the same for all trials of one invocation.
-pub(crate) struct RunnerConfig {
-    pub(crate) target: &'static HuntTarget,
-    /// The path of the running hunt binary.
-    pub(crate) binary: PathBuf,
-    pub(crate) snapshots: bool,
-    /// Whether trials on a fork server diagnose their failures. A search does not need that,
-    /// because it runs the failing trial again to show it.
-    pub(crate) explains_every_failure: bool,
-    /// The point at which to stop in a debugger.
-    pub(crate) breakpoint: Option<DebuggerStop>,
-    /// The file that lists the preemption points that the run reaches, from the `--sites` option.
-    pub(crate) sites_file: Option<PathBuf>,
+    pub lab_with_snapshots: &'static str,
 }
 
 /// Runs trials in child processes. Several threads may use it at once.
-pub(crate) struct TrialRunner {
-    config: RunnerConfig,
+pub(crate) struct TrialRunner<'a> {
+    target: &'static HuntTarget,
+    arguments: &'a Arguments,
+    /// The path of the running hunt binary.
+    binary: PathBuf,
     idle_fork_servers: Mutex<Vec<ForkServer>>,
     /// How often each check ran in the trials that passed on a fork server.
     coverage: Mutex<CoverageTotals>,
@@ -55,10 +41,16 @@ pub(crate) struct TrialRunner {
     has_leaked: AtomicBool,
 }
 
-impl TrialRunner {
-    pub(crate) fn new(config: RunnerConfig) -> TrialRunner {
+impl<'a> TrialRunner<'a> {
+    pub(crate) fn new(
+        target: &'static HuntTarget,
+        arguments: &'a Arguments,
+        binary: PathBuf,
+    ) -> Self {
         TrialRunner {
-            config,
+            target,
+            arguments,
+            binary,
             idle_fork_servers: Mutex::default(),
             coverage: Mutex::default(),
             has_leaked: AtomicBool::new(false),
@@ -86,21 +78,18 @@ impl TrialRunner {
         let idle_server = self.idle_fork_servers.lock().pop();
         let mut server = match idle_server {
             Some(server) => server,
-            None => ForkServer::spawn(&self.config.binary)?,
+            None => ForkServer::spawn(&self.binary)?,
         };
         let options = TrialOptions {
             checks_leaks: !self.has_leaked.load(Ordering::Relaxed),
-            explains_failure: self.config.explains_every_failure,
+            // A search needs no diagnosis here, because it runs the failing trial again to show it.
+            explains_failure: self.arguments.survey.is_some() && !self.arguments.no_diagnoses,
         };
-        let TrialResponse {
-            outcome,
-            coverage,
-            has_leaked,
-        } = server.run_trial(trial, options)?;
-        if let Some(coverage) = coverage {
+        let mut outcome = server.run_trial(trial, options)?;
+        if let Some(coverage) = outcome.coverage.take() {
             self.coverage.lock().add(coverage);
         }
-        if has_leaked {
+        if outcome.has_leaked {
             self.has_leaked.store(true, Ordering::Relaxed);
         }
         self.idle_fork_servers.lock().push(server);
@@ -111,7 +100,6 @@ impl TrialRunner {
     pub(crate) fn run_in_new_process(&self, trial: &Trial) -> FinishedTrial {
         let simulation = self.simulated_run(trial);
         self.launch(self.new_process(), simulation, LeakPolicy::Warn)
-            .outcome
     }
 
     /// Runs a trial in a newly started process. If it fails, writes a failure report.
@@ -121,14 +109,13 @@ impl TrialRunner {
             ..self.simulated_run(trial)
         };
         self.launch(self.new_process(), simulation, LeakPolicy::Warn)
-            .outcome
     }
 
     /// Makes this process a fork server for the process that started it.
     pub(crate) fn act_as_fork_server(&self) -> io::Result<()> {
         serve_requests(|trial, options| {
             harness::set_brief_failures(!options.explains_failure);
-            let fork = Launcher::Copy(std::slice::from_ref(&self.config.target.test));
+            let fork = Launcher::Copy(std::slice::from_ref(&self.target.test));
             let leak_policy = if options.checks_leaks {
                 LeakPolicy::Warn
             } else {
@@ -138,22 +125,28 @@ impl TrialRunner {
         })
     }
 
+    /// Returns the command that replays `trial` with the `make` target "hunt" or "play".
+    pub(crate) fn replay_command(&self, make_target: &str, trial: &Trial) -> String {
+        let command = self.simulated_run(trial).hunt_make_command(make_target);
+        command.unwrap_or_default()
+    }
+
     /// Returns the harness's settings for a trial of this runner's target.
-    pub(crate) fn simulated_run(&self, trial: &Trial) -> SimulatedRun {
+    fn simulated_run(&self, trial: &Trial) -> SimulatedRun {
         trial.to_simulated_run(self.lab_argument())
     }
 
     /// Returns the argument of `make hunt` that selects this runner's part, such as "LAB=3B".
     pub(crate) fn lab_argument(&self) -> &'static str {
-        let target = self.config.target;
-        match target.lab_with_snapshots {
-            Some(argument) if self.config.snapshots => argument,
-            _ => target.lab,
+        if self.arguments.snapshots {
+            self.target.lab_with_snapshots
+        } else {
+            self.target.lab
         }
     }
 
     fn new_process(&self) -> Launcher {
-        Command::new(&self.config.binary).into()
+        Command::new(&self.binary).into()
     }
 
     /// Starts a trial's process and waits for it. Exits the program if the process cannot be
@@ -163,19 +156,19 @@ impl TrialRunner {
         launcher: Launcher,
         simulation: SimulatedRun,
         leak_policy: LeakPolicy,
-    ) -> TrialResponse {
+    ) -> FinishedTrial {
         let run = TestRun {
             launch: launcher,
-            test: self.config.target.test.0,
+            test: self.target.test.0,
             limit: TRIAL_REAL_TIME_LIMIT,
-            trust: match self.config.breakpoint {
+            trust: match self.arguments.stop {
                 Some(_) => TrustLevel::Own,
                 None => TrustLevel::OneOfMany,
             },
             workspace: None,
             simulation: Some(SimulatedRun {
-                stop: self.config.breakpoint,
-                sites: self.config.sites_file.clone(),
+                stop: self.arguments.stop,
+                sites: self.arguments.sites.clone(),
                 ..simulation
             }),
             left_threads: leak_policy,
@@ -186,21 +179,10 @@ impl TrialRunner {
         if let Err(failure @ TestFailure::NotStarted(_)) = &test.result {
             eprintln!(
                 "\nhunt: {failure}.\nIf {} was rebuilt during the hunt, start the hunt again.",
-                self.config.binary.display()
+                self.binary.display()
             );
             std::process::exit(2);
         }
-        let coverage = test
-            .result
-            .as_ref()
-            .ok()
-            .and_then(Coverage::from_passed_test);
-        let has_leaked = test.has_leak_warning;
-        let outcome = FinishedTrial::from_test(test, &output);
-        TrialResponse {
-            outcome,
-            coverage,
-            has_leaked,
-        }
+        FinishedTrial::from_test(test, &output)
     }
 }

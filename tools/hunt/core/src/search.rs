@@ -185,8 +185,8 @@ impl Search {
         };
         let warnings = Mutex::new(BTreeMap::new());
         let run_and_collect_warning = |trial: &Trial| {
-            let mut outcome = run_trial(trial);
-            for warning in outcome.warnings_mut().map(std::mem::take) {
+            let outcome = run_trial(trial);
+            for warning in outcome.warnings {
                 let signature = FailureSignature::new(&Failure::from_message(&warning));
                 warnings.lock().entry(signature).or_insert(warning);
             }
@@ -428,10 +428,7 @@ mod tests {
                 0 => format!("{} threads leaked", trial.seed),
                 _ => "a timeout is not random".to_string(),
             };
-            FinishedTrial {
-                warning: Some(warning),
-                ..FinishedTrial::default()
-            }
+            FinishedTrial::from_warning(warning)
         };
         // The clock advances by one second each time that it is read.
         let now = Mutex::new(Instant::now());

@@ -11,7 +11,7 @@ use std::time::Instant;
 /// Runs one trial for each seed, without stopping at failures, and prints one line for each.
 /// What the passing trials checked goes to stderr.
 pub(crate) fn run_survey(
-    runner: &TrialRunner,
+    runner: &TrialRunner<'_>,
     seeds: Range<u64>,
     scenario_for_seed: &(dyn Fn(u64) -> Scenario + Sync),
 ) {
@@ -40,7 +40,7 @@ pub(crate) fn run_survey(
 }
 
 /// Runs a trial and prints its tab-separated line. See `--survey` for the columns.
-fn run_and_print_trial(runner: &TrialRunner, trial: &Trial) {
+fn run_and_print_trial(runner: &TrialRunner<'_>, trial: &Trial) {
     let started = Instant::now();
     let outcome = runner.run_trial(trial);
     let micros = started.elapsed().as_micros();

@@ -1,5 +1,6 @@
 //! The input and the outcome of a trial, as seen by the process that starts it.
 
+use crate::coverage::Coverage;
 use crate::scenario::Scenario;
 use cluster::Steps;
 use harness::{Failure, FailureKind, FinishedTest, SimulatedRun, TestFailure};
@@ -42,10 +43,12 @@ impl Scenario {
 pub struct FinishedTrial {
     /// The failure, or `None` if the trial passed.
     pub failure: Option<Failure>,
-    /// A problem that the student should fix, but that did not fail the trial.
-    pub warning: Option<String>,
-    /// The warnings after the first one.
-    pub(crate) later_warnings: Vec<String>,
+    /// The problems that the student should fix, but that did not fail the trial.
+    pub warnings: Vec<String>,
+    /// Whether the harness warned of leaked threads.
+    pub(crate) has_leaked: bool,
+    /// How often each check ran in the trial, if it passed.
+    pub(crate) coverage: Option<Coverage>,
     /// The actions that were applied to the cluster. They are recorded only for a failed trial.
     pub(crate) actions: Steps,
 }
@@ -53,15 +56,12 @@ pub struct FinishedTrial {
 impl FinishedTrial {
     /// Converts the harness's result for a trial whose process printed `output`.
     pub fn from_test(test: FinishedTest, output: &[u8]) -> FinishedTrial {
-        match test.result {
-            Ok(pass) => {
-                let mut warnings = pass.remarks.into_iter();
-                FinishedTrial {
-                    warning: warnings.next(),
-                    later_warnings: warnings.collect(),
-                    ..FinishedTrial::default()
-                }
-            }
+        let outcome = match test.result {
+            Ok(pass) => FinishedTrial {
+                coverage: Coverage::from_passed_test(&pass),
+                warnings: pass.remarks,
+                ..FinishedTrial::default()
+            },
             Err(TestFailure::Failed {
                 failure, actions, ..
             }) => FinishedTrial {
@@ -74,12 +74,11 @@ impl FinishedTrial {
                 failure.events = String::from_utf8_lossy(output).into_owned();
                 FinishedTrial::from_failure(failure)
             }
+        };
+        FinishedTrial {
+            has_leaked: test.has_leak_warning,
+            ..outcome
         }
-    }
-
-    /// Returns all of the trial's warnings, in order.
-    pub(crate) fn warnings_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        self.warning.iter_mut().chain(&mut self.later_warnings)
     }
 
     /// Creates the result of a trial that failed.
@@ -93,7 +92,7 @@ impl FinishedTrial {
     /// Creates the result of a trial that passed with a warning.
     pub fn from_warning(warning: String) -> FinishedTrial {
         FinishedTrial {
-            warning: Some(warning),
+            warnings: vec![warning],
             ..FinishedTrial::default()
         }
     }

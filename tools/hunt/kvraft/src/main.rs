@@ -31,7 +31,7 @@ fn main() -> ExitCode {
     static HUNT_TARGET: HuntTarget = HuntTarget {
         test: ("hunt_kvraft", hunt_kvraft),
         lab: "LAB=3A",
-        lab_with_snapshots: Some("LAB=3B"),
+        lab_with_snapshots: "LAB=3B",
     };
     if part_2d::answer_query() {
         return ExitCode::SUCCESS;

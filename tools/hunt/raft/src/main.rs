@@ -68,7 +68,7 @@ fn main() -> ExitCode {
     static HUNT_TARGET: HuntTarget = HuntTarget {
         test: ("hunt_raft", hunt_raft),
         lab: "LAB=2",
-        lab_with_snapshots: Some("LAB=2D"),
+        lab_with_snapshots: "LAB=2D",
     };
     if std::env::args_os().nth(1) == Some("--is-2d-enabled".into()) {
         println!("{IS_2D_ENABLED}");
