@@ -4,18 +4,13 @@ use crate::trial::Trial;
 use harness::Failure;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
-
-/// A source of the current time. Tests substitute one that they control.
-pub(crate) type Clock<'a> = &'a (dyn Fn() -> Instant + Sync);
 
 /// The limits for a series of trials that run in parallel.
 pub(crate) struct TrialBatch<'a> {
     pub(crate) workers: usize,
     pub(crate) max_trials: u64,
-    /// No trial is started after this time.
-    pub(crate) deadline: Instant,
-    pub(crate) clock: Clock<'a>,
+    /// No trial is started once this returns false.
+    pub(crate) has_time_left: &'a (dyn Fn() -> bool + Sync),
 }
 
 /// The result of [`TrialBatch::run_until_failure`].
@@ -48,7 +43,7 @@ impl TrialBatch<'_> {
         let passed_count = AtomicU64::new(0);
         let first_failed = Mutex::new(None::<FailedTrial>);
         let worker = || {
-            while first_failed.lock().is_none() && (self.clock)() < self.deadline {
+            while first_failed.lock().is_none() && (self.has_time_left)() {
                 let number = next_number.fetch_add(1, Ordering::SeqCst);
                 if number >= self.max_trials {
                     return;

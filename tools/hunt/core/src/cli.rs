@@ -53,21 +53,23 @@ fn run_selected_mode(target: &'static HuntTarget) -> Result<ExitCode, Box<dyn Er
         });
     }
 
-    let scenario_for_seed = |seed| match &arguments.scenario {
-        Some(scenario) => scenario.clone(),
-        None => Scenario::generate(seed, arguments.snapshots),
+    let trial_for_seed = |seed| {
+        let scenario = match &arguments.scenario {
+            Some(scenario) => scenario.clone(),
+            None => Scenario::generate(seed, arguments.snapshots),
+        };
+        Trial { seed, scenario }
     };
     if let Some(count) = arguments.survey {
         let first_seed = arguments.first_seed.unwrap_or(1);
-        run_survey(runner, first_seed..first_seed + count, &scenario_for_seed);
+        run_survey(runner, first_seed..first_seed + count, &trial_for_seed);
         return Ok(ExitCode::SUCCESS);
     }
     let last_failure = arguments
         .remember
         .then(|| LastFailure::open(runner.lab_argument()));
     if let Some(seed) = arguments.seed {
-        let scenario = scenario_for_seed(seed);
-        let trial = Trial { seed, scenario };
+        let trial = trial_for_seed(seed);
         return Ok(replay_trial(runner, &trial, last_failure.as_ref()));
     }
 

@@ -1,11 +1,12 @@
 //! Keeps the last failure of each part in the lab's [`FailureMemory`], and tries it again.
 
-use crate::batch::{BatchResult, Clock, TrialBatch};
+use crate::batch::{BatchResult, TrialBatch};
 use crate::search::Search;
 use crate::shrink::Finding;
 use crate::signature::FailureSignature;
 use crate::trial::Trial;
 use harness::{Failure, FailureMemory, RememberedFailure, RunKind};
+use std::time::Instant;
 
 /// The most trials that look for the last failure before the hunt turns to other scenarios.
 const MAX_RETRY_TRIALS: u64 = 1000;
@@ -116,7 +117,6 @@ impl Search {
         failed: &[Trial],
         run_trial: &(dyn Fn(&Trial) -> Option<Failure> + Sync),
         on_pass: &(dyn Fn(u64) + Sync),
-        clock: Clock<'_>,
     ) -> BatchResult {
         let make_trial = |number: u64| match failed.get(number as usize) {
             Some(trial) => trial.clone(),
@@ -125,11 +125,11 @@ impl Search {
                 scenario: failed[number as usize % failed.len()].scenario.clone(),
             },
         };
+        let deadline = Instant::now() + self.time / 2;
         let batch = TrialBatch {
             workers: self.workers,
             max_trials: MAX_RETRY_TRIALS,
-            deadline: clock() + self.time / 2,
-            clock,
+            has_time_left: &|| Instant::now() < deadline,
         };
         batch.run_until_failure(&make_trial, run_trial, on_pass)
     }
@@ -138,7 +138,7 @@ impl Search {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::{Duration, Instant};
+    use std::time::Duration;
 
     #[test]
     fn retry_runs_the_failed_trials_and_then_other_seeds_of_each_scenario() {
@@ -149,7 +149,7 @@ mod tests {
         let failed = [trial(7, "500 ms: crash"), trial(5, "900 ms: loss, crash")];
         let search = Search {
             first_seed: 100,
-            time: Duration::from_secs(1),
+            time: Duration::from_secs(3600),
             shrinking: Duration::ZERO,
             workers: 1,
             snapshots: false,
@@ -160,8 +160,7 @@ mod tests {
             tried.lock().push((trial.seed, trial.scenario.millis));
             None
         };
-        let now = Instant::now();
-        let result = search.retry(&failed, &run_trial, &|_| (), &|| now);
+        let result = search.retry(&failed, &run_trial, &|_| ());
         assert_eq!(result.passed_count, MAX_RETRY_TRIALS);
         assert_eq!(
             tried.lock()[..4],

@@ -62,7 +62,7 @@ pub use fault::Fault;
 pub use runner::HuntTarget;
 pub use scenario::Scenario;
 pub use scenario_syntax::ParseScenarioError;
-pub use search::{FinishedSearch, Search, SearchProgress};
+pub use search::{FinishedSearch, Search};
 pub use shrink::Finding;
 pub use trial::{FinishedTrial, Trial};
 pub use trial_run::{TrialRun, current_scenario, poll_backoff};

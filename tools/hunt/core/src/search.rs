@@ -1,16 +1,15 @@
 //! Searches for a failing trial, and then shrinks it. The caller supplies the code that runs a
 //! trial.
 
-use crate::batch::{Clock, FailedTrial, TrialBatch};
+use crate::batch::{FailedTrial, TrialBatch};
 use crate::scenario::Scenario;
-use crate::shrink::{Finding, Shrinker};
+use crate::shrink::{Clock, Finding, Shrinker};
 use crate::signature::FailureSignature;
 use crate::trial::{FinishedTrial, Trial};
 use harness::{Failure, FailureKind};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
-use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 /// The settings of a search for a failing trial.
@@ -30,15 +29,6 @@ pub struct Search {
     pub snapshots: bool,
     /// The scenario for all trials. If `None`, each trial's scenario is generated from its seed.
     pub scenario: Option<Scenario>,
-}
-
-/// A progress update from a running search.
-#[derive(Clone, Copy, Debug)]
-pub struct SearchProgress {
-    /// The number of trials so far. The count restarts when shrinking begins.
-    pub runs: u64,
-    /// Whether a trial has failed and the search is now shrinking it.
-    pub is_shrinking: bool,
 }
 
 /// The result of a search.
@@ -73,14 +63,7 @@ impl Search {
             clock,
         );
         if let Some(finding) = &mut result.finding {
-            self.shrink_failure(
-                finding,
-                run_trial,
-                &|_| (),
-                &|_| Vec::new(),
-                clock,
-                self.shrinking,
-            );
+            self.shrink_failure(finding, run_trial, &|_| Vec::new(), clock, self.shrinking);
         }
         result
     }
@@ -91,7 +74,7 @@ impl Search {
         &self,
         max_runs: u64,
         run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
-        on_progress: &(dyn Fn(SearchProgress) + Sync),
+        on_pass: &(dyn Fn(u64) + Sync),
         on_slow: &(dyn Fn(&Finding) + Sync),
         clock: Clock<'_>,
     ) -> FinishedSearch {
@@ -114,7 +97,7 @@ impl Search {
             max_runs,
             Scenario::generate,
             &run_despite_slowness,
-            on_progress,
+            on_pass,
             clock,
         );
         if result.finding.is_none()
@@ -131,7 +114,6 @@ impl Search {
         &self,
         finding: &mut Finding,
         run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
-        on_progress: &(dyn Fn(SearchProgress) + Sync),
         to_scripts: &dyn Fn(&Trial) -> Vec<Scenario>,
         clock: Clock<'_>,
         time_limit: Duration,
@@ -143,13 +125,6 @@ impl Search {
             work_left: 0,
             clock,
             run_trial,
-            on_progress: &|runs| {
-                on_progress(SearchProgress {
-                    runs,
-                    is_shrinking: true,
-                });
-            },
-            trial_count: AtomicU64::new(0),
         };
         shrinker.add_budget(self.shrinking / 2);
         shrinker.shorten_fault_phase(finding);
@@ -167,12 +142,13 @@ impl Search {
     }
 
     /// Runs trials with consecutive seeds until one fails, or the runs or the time are used up.
+    /// `on_pass` gets the number of trials that have passed so far.
     fn find_failure(
         &self,
         max_runs: u64,
         generate_scenario: fn(u64, bool) -> Scenario,
         run_trial: &(dyn Fn(&Trial) -> FinishedTrial + Sync),
-        on_progress: &(dyn Fn(SearchProgress) + Sync),
+        on_pass: &(dyn Fn(u64) + Sync),
         clock: Clock<'_>,
     ) -> FinishedSearch {
         let make_trial = |number| {
@@ -192,21 +168,14 @@ impl Search {
             }
             outcome.failure
         };
-        let on_pass = |runs| {
-            on_progress(SearchProgress {
-                runs,
-                is_shrinking: false,
-            });
-        };
 
         let started = clock();
         let batch = TrialBatch {
             workers: self.workers,
             max_trials: max_runs,
-            deadline: started + self.time,
-            clock,
+            has_time_left: &|| clock() < started + self.time,
         };
-        let result = batch.run_until_failure(&make_trial, &run_and_collect_warning, &on_pass);
+        let result = batch.run_until_failure(&make_trial, &run_and_collect_warning, on_pass);
         let warnings: Vec<String> = warnings.into_inner().into_values().collect();
         FinishedSearch {
             runs: result.passed_count,
@@ -248,7 +217,7 @@ mod tests {
             search.find_failure(u64::MAX, Scenario::generate, run_trial, &|_| (), clock);
         if let Some(finding) = &mut result.finding {
             let time_limit = search.shrinking * MAX_SHRINKING_SLOWDOWN;
-            search.shrink_failure(finding, run_trial, &|_| (), to_scripts, clock, time_limit);
+            search.shrink_failure(finding, run_trial, to_scripts, clock, time_limit);
         }
         result
     }

@@ -1,6 +1,6 @@
 //! Shrinks a failing trial to a simpler one that fails in the same way.
 
-use crate::batch::{Clock, FailedTrial, TrialBatch};
+use crate::batch::{FailedTrial, TrialBatch};
 use crate::scenario::Scenario;
 use crate::signature::FailureSignature;
 use crate::trial::{FinishedTrial, Trial};
@@ -8,7 +8,6 @@ use cluster::Steps;
 use harness::{Failure, Strategy};
 use std::mem::discriminant;
 use std::slice::from_ref;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 /// The number of seeds to try for each candidate scenario. Changing a scenario also changes the
@@ -27,6 +26,9 @@ const SIMULATED_WORK_PER_SECOND: u64 = 3_000_000;
 
 /// The simulated time that a trial needs in addition to its fault phase.
 const TRIAL_OVERHEAD_MS: u64 = 4000;
+
+/// A source of the current time. Tests substitute one that they control.
+pub(crate) type Clock<'a> = &'a (dyn Fn() -> Instant + Sync);
 
 /// A failure that a search found, before and after shrinking.
 #[derive(Clone, Debug)]
@@ -62,9 +64,6 @@ pub(crate) struct Shrinker<'a> {
     pub(crate) deadline: Instant,
     pub(crate) clock: Clock<'a>,
     pub(crate) run_trial: &'a (dyn Fn(&Trial) -> FinishedTrial + Sync),
-    /// A callback that receives the number of trials that shrinking has run so far.
-    pub(crate) on_progress: &'a (dyn Fn(u64) + Sync),
-    pub(crate) trial_count: AtomicU64,
 }
 
 impl Shrinker<'_> {
@@ -163,8 +162,7 @@ impl Shrinker<'_> {
         let batch = TrialBatch {
             workers: self.workers,
             max_trials: affordable_trials.min(seed_count * candidate_count),
-            deadline: self.deadline,
-            clock: self.clock,
+            has_time_left: &|| (self.clock)() < self.deadline,
         };
         // Start with the same seed, which is likely to fail again if the change was irrelevant.
         let make_trial = |number| Trial {
@@ -174,12 +172,10 @@ impl Shrinker<'_> {
         let signature = FailureSignature::new(&finding.failure);
         let run_trial = |trial: &Trial| {
             let failure = (self.run_trial)(trial).failure;
-            self.trial_count.fetch_add(1, Ordering::Relaxed);
             failure.filter(|failure| FailureSignature::new(failure) == signature)
         };
-        let on_pass = |_| (self.on_progress)(self.trial_count.load(Ordering::Relaxed));
         let failed = batch
-            .run_until_failure(&make_trial, &run_trial, &on_pass)
+            .run_until_failure(&make_trial, &run_trial, &|_| ())
             .failure;
         // Trials after the failed one do not count, because their number depends on timing.
         let counted_trials = failed

@@ -1,11 +1,9 @@
 //! Survey mode, which maintainers use to measure how often the hunt finds a known bug.
 
-use crate::batch::default_worker_count;
+use crate::batch::{TrialBatch, default_worker_count};
 use crate::runner::TrialRunner;
-use crate::scenario::Scenario;
 use crate::trial::Trial;
 use std::ops::Range;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
 /// Runs one trial for each seed, without stopping at failures, and prints one line for each.
@@ -13,26 +11,24 @@ use std::time::Instant;
 pub(crate) fn run_survey(
     runner: &TrialRunner<'_>,
     seeds: Range<u64>,
-    scenario_for_seed: &(dyn Fn(u64) -> Scenario + Sync),
+    trial_for_seed: &(dyn Fn(u64) -> Trial + Sync),
 ) {
-    let next_seed = AtomicU64::new(seeds.start);
-    let worker = || {
-        loop {
-            let seed = next_seed.fetch_add(1, Ordering::Relaxed);
-            if seed >= seeds.end {
-                return;
-            }
-            let scenario = scenario_for_seed(seed);
-            run_and_print_trial(runner, &Trial { seed, scenario });
-        }
+    let batch = TrialBatch {
+        workers: default_worker_count(),
+        max_trials: seeds.end - seeds.start,
+        has_time_left: &|| true,
     };
-    std::thread::scope(|scope| {
-        for _ in 0..default_worker_count() {
-            scope.spawn(worker);
-        }
-    });
+    let run_trial = |trial: &Trial| {
+        run_and_print_trial(runner, trial);
+        None
+    };
+    batch.run_until_failure(
+        &|number| trial_for_seed(seeds.start + number),
+        &run_trial,
+        &|_| (),
+    );
     // A single trial is too few to show which checks rarely run.
-    if seeds.end - seeds.start > 1 {
+    if batch.max_trials > 1 {
         for paragraph in runner.describe_coverage() {
             eprintln!("{paragraph}");
         }
