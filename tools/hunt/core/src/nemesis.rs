@@ -38,7 +38,7 @@ const MAX_THREADS_FOR_CRASH: usize = 300;
 type ProgressCheck<'a> = &'a dyn Fn(&[usize]);
 
 /// Performs the scenario's steps and injects its faults, and returns when the fault phase is over.
-pub(crate) fn run_nemesis(cluster: &CheckedCluster, check_progress: Option<ProgressCheck<'_>>) {
+pub(crate) fn run_nemesis(cluster: &CheckedCluster, check_progress: ProgressCheck<'_>) {
     let mut nemesis = Nemesis {
         cluster,
         check_progress,
@@ -55,7 +55,7 @@ pub(crate) fn run_nemesis(cluster: &CheckedCluster, check_progress: Option<Progr
 
 struct Nemesis<'a> {
     cluster: &'a CheckedCluster,
-    check_progress: Option<ProgressCheck<'a>>,
+    check_progress: ProgressCheck<'a>,
     /// The end of the fault phase.
     end: Instant,
     /// For each server that is down, the time at which to restart it.

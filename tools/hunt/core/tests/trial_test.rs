@@ -45,7 +45,7 @@ fn links_are_fast_after_the_last_fault() {
     for _ in 0..3 {
         let scenario = "2 servers, 1 client, 500 ms, uniform: slow link, crash, slow restarts";
         let run = start_trial(StubDriver::default(), scenario);
-        run.inject_faults();
+        run.inject_faults(&|_| ());
         for (from, to) in [(0, 1), (1, 0)].repeat(10) {
             let started = Instant::now();
             let (server, _) = run
@@ -88,7 +88,7 @@ fn crash_after_request_affects_only_the_sender() {
             first.ends[1].call("Stub.Answer", &(), &mut ())
         })
     });
-    run.inject_faults();
+    run.inject_faults(&|_| ());
     assert_eq!(
         start_count.load(Ordering::SeqCst),
         3,
@@ -110,7 +110,8 @@ fn holds_are_recorded_as_steps_and_released() {
         actions.any(|action| matches!(action, Action::Decide(..)))
     };
     for _ in 0..50 {
-        let scenario = "3 servers, 1 client, 2000 ms, uniform: adaptive";
+        // This strategy has no progress checks, which the stubs would fail without server 0.
+        let scenario = "3 servers, 1 client, 2000 ms, slow-places: adaptive";
         let run = start_trial(StubDriver::default(), scenario);
         let should_stop = Arc::new(AtomicBool::new(false));
         let caller = harness::spawn("caller", {
@@ -125,7 +126,7 @@ fn holds_are_recorded_as_steps_and_released() {
                 }
             }
         });
-        run.inject_faults();
+        run.inject_faults(&|_| ());
         should_stop.store(true, Ordering::SeqCst);
         run.assert_eventually(
             || !caller.result().is_empty(),
@@ -166,7 +167,7 @@ fn count_server_starts(leaked_threads: usize) -> usize {
         is_finished: is_finished.clone(),
     };
     let run = start_trial(driver, scenario);
-    run.inject_faults();
+    run.inject_faults(&|_| ());
     is_finished.store(true, Ordering::SeqCst);
     run.finish();
     start_count.load(Ordering::SeqCst)

@@ -51,7 +51,7 @@ fn hunt_kvraft() {
     let run = TrialRun::start(driver, scenario, "Hunt: key/value service");
     let workload = Arc::new(Workload::default());
     let clients = workload.spawn_clients(&run.cluster);
-    run.inject_faults_checking_progress(&|_| assert_no_pending_operations(&run));
+    run.inject_faults(&|_| assert_no_pending_operations(&run));
     workload.stop();
     assert_clients_finish(&run, &clients);
     run_final_checks(&run, &workload);

@@ -120,7 +120,7 @@ fn hunt_raft() {
         })
         .collect();
     let checking_client = RefCell::new(new_client(client_count));
-    run.inject_faults_checking_progress(&|isolated| {
+    run.inject_faults(&|isolated| {
         let mut client = checking_client.borrow_mut();
         if isolated.is_empty() {
             client.assert_newest_applied(&run);

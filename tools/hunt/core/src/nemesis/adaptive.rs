@@ -5,7 +5,7 @@
 //! leader, and prefers those that cause such a change. One sequence of moves is an *episode*.
 
 use super::moves::Move;
-use super::{EVENT_WAIT_TIMEOUT, Nemesis, ProgressCheck};
+use super::{EVENT_WAIT_TIMEOUT, Nemesis};
 use crate::checked_cluster::CheckedCluster;
 use crate::holds;
 use crate::random::{percent, pick};
@@ -76,11 +76,9 @@ impl Nemesis<'_> {
             self.run_for(5..120);
         }
         holds::end_holding();
-        if let Some(check_progress) = self.check_progress
-            && self.cluster.scenario.allows_progress_check()
-        {
+        if self.cluster.scenario.allows_progress_check() {
             self.cluster.clear_faults();
-            self.check_pending_work(check_progress, lagging_server);
+            self.check_pending_work(lagging_server);
         }
         self.heal();
         if !self.cluster.scenario.has_quiet_clients() {
@@ -126,11 +124,7 @@ impl Nemesis<'_> {
     ///
     /// Clients cannot notice a server that is stuck unless a majority needs it. A minority that
     /// does not include `lagging_server` is therefore often isolated for the check.
-    fn check_pending_work(
-        &mut self,
-        check_progress: ProgressCheck<'_>,
-        lagging_server: Option<usize>,
-    ) {
+    fn check_pending_work(&mut self, lagging_server: Option<usize>) {
         let are_all_up = |cluster: &CheckedCluster| (0..cluster.n).all(|i| cluster.is_up(i));
         self.run_until(Instant::now() + EVENT_WAIT_TIMEOUT, are_all_up);
         if self.is_over {
@@ -154,7 +148,7 @@ impl Nemesis<'_> {
         if has_service && isolates_minority {
             self.run_operations(1..2, TIME_BEFORE_PROGRESS_CHECK);
         }
-        check_progress(&isolated);
+        (self.check_progress)(&isolated);
     }
 
     /// Picks as many servers as a minority can have, and returns them in ascending order. They
