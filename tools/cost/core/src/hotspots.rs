@@ -15,16 +15,13 @@ use record::task_name_without_server;
 /// the explanation names the line that sends the log entries.
 pub(crate) fn explain_latency() -> String {
     if let Some(hotspot) = find_hotspot(ProfiledResource::WaitNanos, is_client_request_handler)
-        && matches!(
-            hotspot.location.wait_reason,
-            WaitReason::Sleep | WaitReason::Lock
-        )
+        && matches!(hotspot.wait_reason, WaitReason::Sleep | WaitReason::Lock)
     {
         return format!(
             "{} {} at {}; these waits took {:.1} s in total",
             describe_task(&hotspot.task),
-            hotspot.location.wait_reason,
-            hotspot.location.source_line,
+            hotspot.wait_reason,
+            hotspot.source_line,
             hotspot.amount as f64 / 1e9
         );
     }
@@ -74,7 +71,7 @@ fn describe_hotspot(hotspot: Option<Hotspot>, verb: &str, unit: &str) -> String 
     format!(
         "{} ({}) {verb} {} {unit}",
         describe_task(&hotspot.task),
-        hotspot.location.source_line,
+        hotspot.source_line,
         hotspot.amount
     )
 }
