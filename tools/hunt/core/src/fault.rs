@@ -18,36 +18,27 @@ pub(crate) enum FaultTiming {
 /// Each row gives the variant, its name in scenarios, its [`FaultTiming`], the longest message
 /// delay that it causes in milliseconds, its two sampling weights, and its description in
 /// docs/reference/faults.md.
-///
-/// The table is followed by the retired faults, which are no longer implemented. A scenario that
-/// names one gets `adaptive` instead.
 macro_rules! faults {
     (
         $(
             $variant:ident, $name:literal, $timing:ident, $max_delay_ms:literal, $weights:expr,
             $description:literal;
         )*
-        [retired: $($retired:ident = $retired_name:literal,)*]
     ) => {
         /// A kind of fault that the hunt can inject.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Fault {
             $(#[doc = $description] $variant,)*
-            $(#[doc(hidden)] $retired,)*
         }
 
         impl Fault {
             /// All kinds of faults.
             pub const ALL: [Fault; [$($name),*].len()] = [$(Fault::$variant),*];
 
-            /// The faults that are now other names for [`Fault::Adaptive`].
-            pub(crate) const RETIRED: &[Fault] = &[$(Fault::$retired),*];
-
             /// When the fault takes effect.
             pub(crate) fn timing(self) -> FaultTiming {
                 match self {
                     $(Fault::$variant => FaultTiming::$timing,)*
-                    $(Fault::$retired)|* => Fault::Adaptive.timing(),
                 }
             }
 
@@ -55,7 +46,6 @@ macro_rules! faults {
             pub(crate) fn max_message_delay(self) -> Duration {
                 match self {
                     $(Fault::$variant => Duration::from_millis($max_delay_ms),)*
-                    $(Fault::$retired)|* => Fault::Adaptive.max_message_delay(),
                 }
             }
 
@@ -64,7 +54,6 @@ macro_rules! faults {
             pub(crate) fn weights(self) -> [u32; 2] {
                 match self {
                     $(Fault::$variant => $weights,)*
-                    $(Fault::$retired)|* => [0, 0],
                 }
             }
 
@@ -72,7 +61,6 @@ macro_rules! faults {
             pub fn description(self) -> &'static str {
                 match self {
                     $(Fault::$variant => $description,)*
-                    $(Fault::$retired)|* => Fault::Adaptive.description(),
                 }
             }
 
@@ -80,7 +68,6 @@ macro_rules! faults {
             pub fn name(self) -> &'static str {
                 match self {
                     $(Fault::$variant => $name,)*
-                    $(Fault::$retired => $retired_name,)*
                 }
             }
         }
@@ -139,31 +126,9 @@ faults! {
     Adaptive, "adaptive", Episodic, 300, [110, 0],
         "Messages and threads are delayed while other faults cause an event such as an election. \
          Pending work must then complete before the next round.";
-    [retired:
-        LeaderTwice = "leader changes twice",
-        LeaderAgain = "leader again",
-        ThreeLeaders = "three leaders",
-        TwoCamps = "two camps",
-        LateRequests = "late requests",
-        LateMessage = "late message",
-        LateVotes = "late votes",
-        VoteAskedTwice = "vote asked twice",
-        BareMajority = "bare majority",
-        ThreadPause = "thread pause",
-    ]
 }
 
 impl Fault {
-    /// Returns the fault that is actually injected when a scenario names this one. That is
-    /// [`Fault::Adaptive`] for a retired fault, and the fault itself otherwise.
-    pub(crate) fn effective(self) -> Fault {
-        if Fault::RETIRED.contains(&self) {
-            Fault::Adaptive
-        } else {
-            self
-        }
-    }
-
     /// Whether the fault lasts for the whole fault phase, and therefore needs no steps.
     pub(crate) fn is_continuous(self) -> bool {
         self.timing() == FaultTiming::Continuous

@@ -90,7 +90,7 @@ impl Nemesis<'_> {
     }
 
     fn inject_random_faults(&mut self) {
-        let mut episodic_faults = self.cluster.scenario.effective_faults();
+        let mut episodic_faults = Vec::from_iter(self.cluster.scenario.faults.iter().copied());
         episodic_faults.retain(|fault| fault.timing() == FaultTiming::Episodic);
         loop {
             self.run_for(5..150);
@@ -127,7 +127,7 @@ impl Nemesis<'_> {
             .chain(self.heal_at)
             .fold(deadline, Instant::min);
         let mut timeout = wake_at.saturating_duration_since(Instant::now());
-        if self.cluster.scenario.is_adaptive()
+        if self.cluster.scenario.has_fault(Fault::Adaptive)
             && let Some(next_release) = holds::time_until_next_release()
         {
             timeout = timeout.min(next_release);
@@ -137,7 +137,7 @@ impl Nemesis<'_> {
 
     fn perform_due_work(&mut self) {
         self.is_over = Instant::now() >= self.end;
-        if self.cluster.scenario.is_adaptive() {
+        if self.cluster.scenario.has_fault(Fault::Adaptive) {
             holds::release_due();
         }
         self.cluster.kill_crashed();

@@ -49,18 +49,6 @@ impl Scenario {
         self.faults.contains(&fault)
     }
 
-    /// Returns the faults that the nemesis injects, in which `adaptive` replaces the retired ones.
-    pub(crate) fn effective_faults(&self) -> Vec<Fault> {
-        let faults = self.faults.iter().map(|fault| fault.effective());
-        faults.collect::<BTreeSet<Fault>>().into_iter().collect()
-    }
-
-    /// Whether the nemesis injects [`Fault::Adaptive`].
-    pub(crate) fn is_adaptive(&self) -> bool {
-        let mut faults = self.faults.iter();
-        faults.any(|fault| fault.effective() == Fault::Adaptive)
-    }
-
     /// The length of the fault phase, during which the clients run and faults are injected.
     pub fn duration(&self) -> Duration {
         Duration::from_millis(self.millis)
@@ -78,7 +66,7 @@ impl Scenario {
     /// scenario has other faults or steps, the clients must keep working instead. A step that names
     /// a message does not count, because it must not change the run before that message.
     pub fn has_quiet_clients(&self) -> bool {
-        self.effective_faults() == [Fault::Adaptive] && self.steps.scheduled().next().is_none()
+        self.faults.iter().eq(&[Fault::Adaptive]) && self.steps.scheduled().next().is_none()
     }
 
     /// Whether the cluster is free of faults between two episodes of the `adaptive` fault, so that

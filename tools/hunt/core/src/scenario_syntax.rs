@@ -141,9 +141,8 @@ fn split_list(text: &str) -> impl Iterator<Item = &str> {
 
 /// Looks up a fault by name. The error lists all valid names.
 fn parse_fault(name: &str) -> Result<Fault, ParseScenarioError> {
-    let mut known_faults = Fault::ALL.iter().chain(Fault::RETIRED);
-    if let Some(fault) = known_faults.find(|fault| fault.name() == name) {
-        return Ok(*fault);
+    if let Some(fault) = Fault::ALL.into_iter().find(|fault| fault.name() == name) {
+        return Ok(fault);
     }
     let names = Fault::ALL.map(Fault::name).join(", ");
     Err(ParseScenarioError::new(
@@ -169,14 +168,6 @@ mod tests {
             let text = format!("3 servers, 1 client, 900 ms, uniform: {text}");
             assert_eq!(text.parse::<Scenario>().unwrap().to_string(), text);
         }
-    }
-
-    #[test]
-    fn a_retired_fault_keeps_its_name_and_acts_like_adaptive() {
-        let text = "3 servers, 1 client, 900 ms, uniform: loss, two camps, thread pause";
-        let scenario: Scenario = text.parse().unwrap();
-        assert_eq!(scenario.to_string(), text);
-        assert_eq!(scenario.effective_faults(), [Fault::Loss, Fault::Adaptive]);
     }
 
     #[test]

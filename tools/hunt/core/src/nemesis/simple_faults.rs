@@ -40,7 +40,7 @@ impl Nemesis<'_> {
             Fault::CrashAfterSave => self.crash_at(CrashPoint::AfterSave),
             Fault::CrashAfterReply => self.crash_at(CrashPoint::AfterReply),
             Fault::CrashAfterRequest => self.crash_at(CrashPoint::AfterRequest),
-            _ => unreachable!("`{}` is retired or not episodic", fault.name()),
+            _ => unreachable!("`{}` is not episodic", fault.name()),
         }
     }
 
