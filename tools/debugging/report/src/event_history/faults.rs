@@ -34,7 +34,9 @@ pub(super) fn fault_events(
 /// Returns the event for an injected action. Returns `None` if its servers are irrelevant, or if it
 /// is reported elsewhere, as crashes are.
 fn step_event(step: &Step, is_relevant: &dyn Fn(usize) -> bool) -> Option<Event> {
-    let Step { at, act: action } = step;
+    let Step {
+        at, act: action, ..
+    } = step;
     let servers = action.referenced_servers();
     if !servers.is_empty() && !servers.iter().any(|server| is_relevant(*server)) {
         return None;
