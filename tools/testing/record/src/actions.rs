@@ -13,5 +13,4 @@ mod steps;
 
 pub use action::{Action, CrashPoint, Endpoint, Verb};
 pub use parse::{MAX_STEPS, STEP_SYNTAX};
-pub(crate) use steps::Suffix;
 pub use steps::{InvalidStep, MessageTarget, Step, Steps};

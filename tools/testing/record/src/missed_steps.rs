@@ -2,7 +2,7 @@
 //! in another role than when the run was saved. The run then did not test what its steps describe,
 //! so passing it proves nothing about them.
 
-use crate::actions::{Action, Step, Steps, Suffix};
+use crate::actions::{Action, Step, Steps};
 use crate::clock::elapsed;
 use crate::recording::lock;
 use std::sync::Mutex;
@@ -12,8 +12,6 @@ static WATCHED_STEPS: Mutex<Vec<WatchedStep>> = Mutex::new(Vec::new());
 
 struct WatchedStep {
     step: Step,
-    text: String,
-    suffix: Option<Suffix>,
     /// When the step was performed, which is later than its time if it waited for an `elect` step.
     began: Option<Duration>,
     /// Why the step has missed so far.
@@ -22,7 +20,7 @@ struct WatchedStep {
 
 impl WatchedStep {
     fn names_message(&self) -> bool {
-        matches!(self.suffix, Some(Suffix::Message(_)))
+        self.step.target.is_some()
     }
 }
 
@@ -42,14 +40,11 @@ fn with_watched_steps<T>(f: impl FnOnce(&mut Vec<WatchedStep>) -> T) -> T {
 pub fn watch_steps(step_lists: &[&Steps]) {
     with_watched_steps(|watched| {
         watched.clear();
-        for (step, suffix) in step_lists.iter().flat_map(|steps| steps.with_suffixes()) {
-            let message = suffix.filter(|suffix| matches!(suffix, Suffix::Message(_)));
+        for step in step_lists.iter().flat_map(|steps| steps.as_slice()) {
             watched.push(WatchedStep {
                 step: step.clone(),
-                text: step.to_string_with_suffix(message),
-                suffix: suffix.cloned(),
                 began: None,
-                miss: message.map(|_| "no such message arrived"),
+                miss: step.target.as_ref().map(|_| "no such message arrived"),
             });
         }
     });
@@ -86,8 +81,8 @@ pub fn check_step_roles(leaders_at: &dyn Fn(Duration) -> Vec<usize>) {
                 continue;
             }
             let leaders = leaders_at(began);
-            let Some(Suffix::Leaders(saved)) = &watched.suffix else {
-                watched.suffix = Some(Suffix::Leaders(leaders));
+            let Some(saved) = &watched.step.leaders else {
+                watched.step.leaders = Some(leaders);
                 continue;
             };
             let has_other_role = |server| saved.contains(server) != leaders.contains(server);
@@ -101,10 +96,9 @@ pub fn check_step_roles(leaders_at: &dyn Fn(Duration) -> Vec<usize>) {
 /// Returns the steps of this run with their leaders, as [`check_step_roles`] left them. Returns
 /// `None` if the run has no steps, or ended before its cluster was set up.
 pub fn saved_steps() -> Option<Steps> {
-    let to_pair = |watched: &WatchedStep| (watched.step.clone(), watched.suffix.clone());
-    let mut pairs: Vec<_> = with_watched_steps(|watched| watched.iter().map(to_pair).collect());
-    pairs.sort_by_key(|(step, _)| step.at);
-    (!pairs.is_empty()).then(|| Steps::from_pairs(pairs))
+    let steps: Vec<Step> =
+        with_watched_steps(|watched| watched.iter().map(|watched| watched.step.clone()).collect());
+    (!steps.is_empty()).then(|| Steps::from_unsorted(steps))
 }
 
 /// Records that the step that is being performed has had no effect, at least so far.
@@ -139,10 +133,10 @@ pub fn waiting_step_took_effect(action: &Action) {
     });
 }
 
-/// Records that the step with this text has found the message that it names.
-pub fn named_step_took_effect(text: &str) {
+/// Records that `step` has found the message that it names.
+pub fn named_step_took_effect(step: &Step) {
     with_watched_steps(|watched| {
-        let is_fired = |watched: &&mut WatchedStep| watched.text == text && watched.miss.is_some();
+        let is_fired = |watched: &&mut WatchedStep| watched.step == *step && watched.miss.is_some();
         if let Some(fired) = watched.iter_mut().find(is_fired) {
             fired.miss = None;
         }
@@ -159,7 +153,7 @@ pub fn missed_steps(end: Duration) -> Vec<MissedStep> {
             reason: watched
                 .miss
                 .or(is_too_late.then_some("the run had ended"))?,
-            step: watched.text.clone(),
+            step: watched.step.to_string(),
         })
     };
     with_watched_steps(|watched| watched.iter().filter_map(to_missed).collect())
