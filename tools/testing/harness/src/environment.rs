@@ -27,13 +27,10 @@ pub struct Variable {
     pub is_for_simulations: bool,
     /// Whether the variable is only for maintainers, so that the students' manual omits it.
     pub is_for_maintainers: bool,
-    apply: ApplyVariableFn,
+    /// Parses a value and stores it in the settings. It is not called for values that turn the
+    /// variable off, such as `0`.
+    apply: fn(&mut Environment, &str) -> Result<(), InvalidValue>,
 }
-
-/// A function that parses an environment variable's value and stores it in the settings. It is not
-/// called for values that turn the variable off, such as `0`.
-type ApplyVariableFn =
-    fn(&mut Environment, &mut SimulationSettings, &str) -> Result<(), InvalidValue>;
 
 /// The reason why a variable's value was rejected.
 enum InvalidValue {
@@ -62,7 +59,7 @@ pub const VARIABLES: &[Variable] = &[
         default: "real time",
         is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |environment, _, value| enable_flag(&mut environment.is_simulated, value),
+        apply: |environment, value| enable_flag(&mut environment.is_simulated, value),
     },
     Variable {
         name: "LAB_SEED",
@@ -71,8 +68,8 @@ pub const VARIABLES: &[Variable] = &[
         default: "a random seed",
         is_for_simulations: true,
         is_for_maintainers: false,
-        apply: |_, simulation, value| {
-            simulation.first_seed = Some(parse_positive(value)?);
+        apply: |environment, value| {
+            environment.first_seed = Some(parse_positive(value)?);
             Ok(())
         },
     },
@@ -83,7 +80,7 @@ pub const VARIABLES: &[Variable] = &[
         default: "1",
         is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |environment, _, value| {
+        apply: |environment, value| {
             environment.runs_per_test = parse_positive(value)?;
             Ok(())
         },
@@ -96,7 +93,7 @@ pub const VARIABLES: &[Variable] = &[
         default: "stop at the first failed run",
         is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |environment, _, value| enable_flag(&mut environment.keep_going, value),
+        apply: |environment, value| enable_flag(&mut environment.keep_going, value),
     },
     Variable {
         name: "LAB_JOBS",
@@ -105,7 +102,7 @@ pub const VARIABLES: &[Variable] = &[
         default: "auto for `make next`, `make test` and simulations; otherwise 1",
         is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |environment, _, value| {
+        apply: |environment, value| {
             environment.jobs = Some(if is_one_of(&["auto"], value) {
                 Jobs::Auto
             } else {
@@ -121,8 +118,8 @@ pub const VARIABLES: &[Variable] = &[
         default: "uniform",
         is_for_simulations: true,
         is_for_maintainers: false,
-        apply: |_, simulation, value| {
-            simulation.template.strategy = value.parse().map_err(|_| InvalidValue::Unexpected)?;
+        apply: |environment, value| {
+            environment.template.strategy = value.parse().map_err(|_| InvalidValue::Unexpected)?;
             Ok(())
         },
     },
@@ -133,8 +130,8 @@ pub const VARIABLES: &[Variable] = &[
         default: "none",
         is_for_simulations: true,
         is_for_maintainers: false,
-        apply: |_, simulation, value| {
-            simulation.template.steps = value.parse::<Steps>().map_err(InvalidValue::BadStep)?;
+        apply: |environment, value| {
+            environment.template.steps = value.parse::<Steps>().map_err(InvalidValue::BadStep)?;
             Ok(())
         },
     },
@@ -145,11 +142,11 @@ pub const VARIABLES: &[Variable] = &[
         default: "no traces",
         is_for_simulations: true,
         is_for_maintainers: false,
-        apply: |_, simulation, value| {
+        apply: |environment, value| {
             // Cargo runs tests in the package's folder, but a relative path should be relative to
             // the user's working directory.
             let user_dir = PathBuf::from(non_empty_var("PWD").unwrap_or_default());
-            simulation.trace_dir = Some(user_dir.join(value));
+            environment.trace_dir = Some(user_dir.join(value));
             Ok(())
         },
     },
@@ -160,7 +157,7 @@ pub const VARIABLES: &[Variable] = &[
         default: "only for tests that fail",
         is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |environment, _, value| {
+        apply: |environment, value| {
             expect_one_of(&TRUTHY_VALUES, value)?;
             environment.options.report_policy = ReportPolicy::Always;
             Ok(())
@@ -173,7 +170,7 @@ pub const VARIABLES: &[Variable] = &[
         default: "not printed",
         is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |environment, _, value| enable_flag(&mut environment.options.counts_threads, value),
+        apply: |environment, value| enable_flag(&mut environment.options.counts_threads, value),
     },
     Variable {
         name: "LAB_STRICT",
@@ -182,7 +179,7 @@ pub const VARIABLES: &[Variable] = &[
         default: "print a warning",
         is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |environment, _, value| enable_flag(&mut environment.options.is_strict, value),
+        apply: |environment, value| enable_flag(&mut environment.options.is_strict, value),
     },
     Variable {
         name: "LAB_GRADED",
@@ -192,7 +189,7 @@ pub const VARIABLES: &[Variable] = &[
         default: "no final check",
         is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |environment, _, value| {
+        apply: |environment, value| {
             let options = &mut environment.options;
             options.is_graded = true;
             options.requires_failover = is_one_of(&["failover"], value);
@@ -210,7 +207,7 @@ pub const VARIABLES: &[Variable] = &[
         default: "they fail the run",
         is_for_simulations: false,
         is_for_maintainers: false,
-        apply: |environment, _, value| {
+        apply: |environment, value| {
             expect_one_of(&["warn"], value)?;
             environment.options.warns_of_inferred = true;
             Ok(())
@@ -223,7 +220,7 @@ pub const VARIABLES: &[Variable] = &[
         default: "run once",
         is_for_simulations: true,
         is_for_maintainers: false,
-        apply: |_, simulation, value| enable_flag(&mut simulation.checks_determinism, value),
+        apply: |environment, value| enable_flag(&mut environment.checks_determinism, value),
     },
     Variable {
         name: "LAB_SIM_SWITCH",
@@ -232,9 +229,9 @@ pub const VARIABLES: &[Variable] = &[
         default: "one kernel thread for all",
         is_for_simulations: true,
         is_for_maintainers: true,
-        apply: |_, simulation, value| {
+        apply: |environment, value| {
             expect_one_of(&["kernel"], value)?;
-            simulation.template.on_kernel_threads = true;
+            environment.template.on_kernel_threads = true;
             Ok(())
         },
     },
@@ -245,8 +242,8 @@ pub const VARIABLES: &[Variable] = &[
         default: "no breakpoint",
         is_for_simulations: true,
         is_for_maintainers: true,
-        apply: |_, simulation, value| {
-            simulation.template.stop = Some(value.parse().map_err(|_| InvalidValue::Unexpected)?);
+        apply: |environment, value| {
+            environment.template.stop = Some(value.parse().map_err(|_| InvalidValue::Unexpected)?);
             Ok(())
         },
     },
@@ -258,8 +255,8 @@ pub const VARIABLES: &[Variable] = &[
         default: "none",
         is_for_simulations: true,
         is_for_maintainers: true,
-        apply: |_, simulation, value| {
-            simulation.template.sites = Some(value.into());
+        apply: |environment, value| {
+            environment.template.sites = Some(value.into());
             Ok(())
         },
     },
@@ -271,7 +268,7 @@ pub const VARIABLES: &[Variable] = &[
         default: "on",
         is_for_simulations: false,
         is_for_maintainers: true,
-        apply: |_, _, value| expect_one_of(&TRUTHY_VALUES, value),
+        apply: |_, value| expect_one_of(&TRUTHY_VALUES, value),
     },
 ];
 
@@ -315,7 +312,7 @@ impl Variable {
 }
 
 /// The settings that the environment variables select.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Environment {
     /// Whether `LAB_SIM` is on.
     pub(crate) is_simulated: bool,
@@ -327,6 +324,14 @@ pub(crate) struct Environment {
     pub(crate) keep_going: bool,
     /// The value of `LAB_JOBS`, if it is set.
     pub(crate) jobs: Option<Jobs>,
+    /// The settings that all simulations share. Each run fills in its own seed.
+    pub(crate) template: SimulatedRun,
+    /// The first seed, or `None` to choose one at random.
+    pub(crate) first_seed: Option<u64>,
+    /// The folder in which to keep traces, if any.
+    pub(crate) trace_dir: Option<PathBuf>,
+    /// Whether to run each seed twice and compare the traces.
+    pub(crate) checks_determinism: bool,
 }
 
 /// How many tests run at once.
@@ -337,46 +342,33 @@ pub(crate) enum Jobs {
     Fixed(usize),
 }
 
-/// The settings for simulated tests. Without `LAB_SIM`, they all have their default values.
-#[derive(Clone)]
-pub(crate) struct SimulationSettings {
-    /// The settings that all runs share. Each run fills in its own seed.
-    pub(crate) template: SimulatedRun,
-    /// The first seed, or `None` to choose one at random.
-    pub(crate) first_seed: Option<u64>,
-    /// The folder in which to keep traces, if any.
-    pub(crate) trace_dir: Option<PathBuf>,
-    /// Whether to run each seed twice and compare the traces.
-    pub(crate) checks_determinism: bool,
-}
-
 /// Parses the `LAB_*` variables, and warns about any whose name looks like a typo.
 ///
 /// # Errors
 /// Fails if a value is invalid or cannot be used here. The message explains the fix.
-pub(crate) fn read_settings() -> Result<(Environment, SimulationSettings)> {
-    let (environment, simulation) = parse_settings(&read_lab_variables())?;
+pub(crate) fn read_settings() -> Result<Environment> {
+    let environment = parse_settings(&read_lab_variables())?;
     if environment.options.is_graded {
         report::use_graded_width();
     }
-    Ok((environment, simulation))
+    Ok(environment)
 }
 
 /// Like [`read_settings`], but with the defaults of `make next`. Tests are simulated if the system
 /// supports it, and otherwise run side by side.
-pub(crate) fn read_settings_preferring_simulation() -> Result<(Environment, SimulationSettings)> {
+pub(crate) fn read_settings_preferring_simulation() -> Result<Environment> {
     let mut values = read_lab_variables();
     let is_simulated = values.entry("LAB_SIM".to_string()).or_default();
     if is_simulated.is_empty() && sim::SUPPORTED {
         *is_simulated = "1".to_string();
     }
-    let (mut environment, simulation) = parse_settings(&values)?;
+    let mut environment = parse_settings(&values)?;
     environment.jobs.get_or_insert(Jobs::Auto);
-    Ok((environment, simulation))
+    Ok(environment)
 }
 
 /// Like [`read_settings`], but always turns simulation on.
-pub(crate) fn read_settings_for_simulation() -> Result<(Environment, SimulationSettings)> {
+pub(crate) fn read_settings_for_simulation() -> Result<Environment> {
     let mut values = read_lab_variables();
     values.insert("LAB_SIM".to_string(), "1".to_string());
     parse_settings(&values)
@@ -414,20 +406,11 @@ fn is_typo(name: &str, known: &str) -> bool {
     strsim::osa_distance(name, known) <= 1 || name.starts_with(known)
 }
 
-fn parse_settings(values: &BTreeMap<String, String>) -> Result<(Environment, SimulationSettings)> {
+fn parse_settings(values: &BTreeMap<String, String>) -> Result<Environment> {
     let mut environment = Environment {
-        is_simulated: false,
-        options: TestOptions::default(),
         prints_log: non_empty_var("RUST_LOG").is_some(),
         runs_per_test: 1,
-        keep_going: false,
-        jobs: None,
-    };
-    let mut simulation = SimulationSettings {
-        template: SimulatedRun::default(),
-        first_seed: None,
-        trace_dir: None,
-        checks_determinism: false,
+        ..Environment::default()
     };
     if values
         .get("LAB_PICTURE")
@@ -444,7 +427,7 @@ fn parse_settings(values: &BTreeMap<String, String>) -> Result<(Environment, Sim
         if value.is_empty() || is_one_of(&FALSY_VALUES, value) {
             continue;
         }
-        (variable.apply)(&mut environment, &mut simulation, value)
+        (variable.apply)(&mut environment, value)
             .map_err(|reason| variable.invalid_value_error(value, reason))?;
         if variable.is_for_simulations {
             simulation_variable.get_or_insert(variable.name);
@@ -452,7 +435,7 @@ fn parse_settings(values: &BTreeMap<String, String>) -> Result<(Environment, Sim
     }
 
     let runs = environment.runs_per_test;
-    if let Some(seed) = simulation.first_seed
+    if let Some(seed) = environment.first_seed
         && seed.checked_add(runs - 1).is_none()
     {
         bail!(
@@ -476,14 +459,14 @@ fn parse_settings(values: &BTreeMap<String, String>) -> Result<(Environment, Sim
         lab::SIMULATION_NEEDS_LINUX
     );
     ensure!(
-        sim::is_instrumented() || simulation.template.strategy != sim::Strategy::SlowPlaces,
+        sim::is_instrumented() || environment.template.strategy != sim::Strategy::SlowPlaces,
         "LAB_STRATEGY=slow-places: this strategy needs an instrumented build; use `make sim-races`"
     );
     ensure!(
         cfg!(all(target_os = "linux", not(as_macos))) || !environment.options.counts_threads,
         "LAB_PEAK_THREADS=1: threads can be counted only on Linux"
     );
-    Ok((environment, simulation))
+    Ok(environment)
 }
 
 /// Returns the scheduling strategy that `LAB_STRATEGY` selects, for tools that start their own
@@ -496,8 +479,7 @@ pub fn strategy_from_env() -> Result<sim::Strategy> {
     if let Some(strategy) = non_empty_var("LAB_STRATEGY") {
         values.insert("LAB_STRATEGY".to_string(), strategy);
     }
-    let (_, simulation) = parse_settings(&values)?;
-    Ok(simulation.template.strategy)
+    Ok(parse_settings(&values)?.template.strategy)
 }
 
 /// Returns whether `LAB_INFERRED` turns inferred findings into warnings, for tools that start their
@@ -508,8 +490,7 @@ pub fn strategy_from_env() -> Result<sim::Strategy> {
 pub fn warns_of_inferred_findings() -> Result<bool> {
     let name = "LAB_INFERRED";
     let values = BTreeMap::from_iter(non_empty_var(name).map(|value| (name.to_string(), value)));
-    let (environment, _) = parse_settings(&values)?;
-    Ok(environment.options.warns_of_inferred)
+    Ok(parse_settings(&values)?.options.warns_of_inferred)
 }
 
 /// Returns whether failures are remembered, which they are unless `LAB_MEMORY` turns that off.
@@ -530,15 +511,15 @@ mod tests {
     #[test]
     fn seed_zero_leaves_the_choice_to_the_runner() {
         let values = BTreeMap::from([("LAB_SEED".to_string(), "0".to_string())]);
-        let (_, simulation) = parse_settings(&values).unwrap();
-        assert_eq!(simulation.first_seed, None);
+        let environment = parse_settings(&values).unwrap();
+        assert_eq!(environment.first_seed, None);
     }
 
     #[test]
     fn flags_accept_y_and_n_in_either_case() {
         for (value, is_on) in [("y", true), ("Y", true), ("n", false), ("N", false)] {
             let values = BTreeMap::from([("LAB_STRICT".to_string(), value.to_string())]);
-            let (environment, _) = parse_settings(&values).unwrap();
+            let environment = parse_settings(&values).unwrap();
             assert_eq!(environment.options.is_strict, is_on, "{value}");
         }
     }

@@ -83,7 +83,7 @@ pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -
     if arguments.libtest.format == OutputFormat::Json {
         divert_test_output();
     }
-    let (environment, mut simulation) = read_settings()?;
+    let mut environment = read_settings()?;
     let names: Vec<&str> = tests
         .iter()
         .chain(simulated)
@@ -109,12 +109,12 @@ pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -
     let selected = arguments.selected_tests(&names[first_candidate..]);
     let is_simulated = environment.is_simulated;
     let real_time_count = if is_simulated { 0 } else { tests.len() };
-    let has_steps = !simulation.template.steps.as_slice().is_empty();
-    let replayed_seed = simulation
+    let has_steps = !environment.template.steps.as_slice().is_empty();
+    let replayed_seed = environment
         .first_seed
         .filter(|_| environment.runs_per_test == 1 && lab_under_test().is_some());
     if !is_simulated && lab_under_test().is_none() {
-        simulation.first_seed = Some(TOOL_TEST_SEED);
+        environment.first_seed = Some(TOOL_TEST_SEED);
     }
 
     let selection = Selection {
@@ -126,13 +126,7 @@ pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -
         eprintln!("{error}");
         return Ok(ExitCode::from(NO_MATCH_EXIT_CODE));
     }
-    let results = run_selected(
-        &arguments,
-        environment,
-        simulation,
-        selection,
-        default_limit,
-    )?;
+    let results = run_selected(&arguments, environment, selection, default_limit)?;
     interrupt::exit_if_interrupted();
     let mut has_failed = results.has_failed;
     // `make sim` has a summary of its own, and a list must contain only tests.

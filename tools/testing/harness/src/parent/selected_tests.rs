@@ -8,7 +8,7 @@ use super::real_time_runner::{RealTimeRunner, RealTimeTests};
 use super::run_options::RunOptions;
 use super::seed_runner::SeedRunner;
 use super::{job_limit, skipped};
-use crate::environment::{Environment, SimulationSettings};
+use crate::environment::Environment;
 use crate::terminal::write_test_output;
 use anyhow::Result;
 use parking_lot::Mutex;
@@ -34,7 +34,6 @@ pub(super) struct RunResults {
 pub(super) fn run_selected(
     arguments: &Arguments,
     environment: Environment,
-    simulation: SimulationSettings,
     selection: Selection<'_>,
     default_limit: Duration,
 ) -> Result<RunResults> {
@@ -55,7 +54,6 @@ pub(super) fn run_selected(
             ..RunOptions::default()
         },
         environment.clone(),
-        simulation,
         selected.len(),
         max_simulations,
     )?;

@@ -1,16 +1,16 @@
 //! Prepares the folder for simulation traces, and compares two traces.
 
-use crate::environment::SimulationSettings;
+use crate::environment::Environment;
 use crate::parent::temp_dir::TempDir;
 use anyhow::{Result, anyhow, bail};
 use std::fs;
 use std::path::Path;
 
 /// If traces will be written, creates their folder and checks that it is writable.
-pub(super) fn prepare_trace_dir(settings: &SimulationSettings) -> Result<()> {
-    let dir = match &settings.trace_dir {
+pub(super) fn prepare_trace_dir(environment: &Environment) -> Result<()> {
+    let dir = match &environment.trace_dir {
         Some(dir) => dir.clone(),
-        None if settings.checks_determinism => std::env::temp_dir(),
+        None if environment.checks_determinism => std::env::temp_dir(),
         None => return Ok(()),
     };
     if let Err(error) = fs::create_dir_all(&dir).and_then(|()| TempDir::new_in(&dir)) {
