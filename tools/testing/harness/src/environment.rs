@@ -11,18 +11,14 @@ use std::collections::BTreeMap;
 use std::num::NonZeroU64;
 use std::path::PathBuf;
 
-/// A `LAB_*` environment variable. A test checks that `docs/variables.md` has a matching row, or
-/// `course/docs/architecture.md` if the variable is for maintainers.
+/// A `LAB_*` environment variable. `docs/variables.md` describes its effect and its default, or
+/// `course/docs/architecture.md` if it is for maintainers. A test checks that they have its row.
 pub struct Variable {
     /// The variable's name.
     pub name: &'static str,
     /// A description of the accepted values, such as "a positive integer". It omits the values that
     /// turn the variable off, such as `0`.
     pub values: &'static str,
-    /// Describes the behavior when the variable is not set.
-    pub default: &'static str,
-    /// Describes the variable's effect, in Markdown.
-    pub meaning: &'static str,
     /// Whether the variable requires `LAB_SIM=1`.
     pub is_for_simulations: bool,
     /// Whether the variable is only for maintainers, so that the students' manual omits it.
@@ -54,18 +50,14 @@ const FALSY_VALUES: [&str; 5] = ["0", "false", "no", "n", "off"];
 pub const VARIABLES: &[Variable] = &[
     Variable {
         name: "LAB_SIM",
-        meaning: "Runs the tests in the deterministic [simulator](simulation.md).",
         values: "1",
-        default: "real time",
         is_for_simulations: false,
         is_for_maintainers: false,
         apply: |environment, value| enable_flag(&mut environment.is_simulated, value),
     },
     Variable {
         name: "LAB_SEED",
-        meaning: "Sets the simulation's seed, or the first seed if `LAB_RUNS` is set.",
         values: "a positive integer",
-        default: "a random seed",
         is_for_simulations: true,
         is_for_maintainers: false,
         apply: |environment, value| {
@@ -75,9 +67,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_RUNS",
-        meaning: "Runs each test this many times. Simulations use consecutive seeds.",
         values: "a positive integer",
-        default: "1",
         is_for_simulations: false,
         is_for_maintainers: false,
         apply: |environment, value| {
@@ -87,19 +77,14 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_KEEP_GOING",
-        meaning: "Continues after one of a test's runs fails, and lists all failed runs at \
-                  the end.",
         values: "1",
-        default: "stop at the first failed run",
         is_for_simulations: false,
         is_for_maintainers: false,
         apply: |environment, value| enable_flag(&mut environment.keep_going, value),
     },
     Variable {
         name: "LAB_JOBS",
-        meaning: "Sets how many tests [run at once](tests.md#running-tests-side-by-side).",
         values: "a positive integer or auto",
-        default: "auto for `make next`, `make test` and simulations; otherwise 1",
         is_for_simulations: false,
         is_for_maintainers: false,
         apply: |environment, value| {
@@ -113,9 +98,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_STRATEGY",
-        meaning: "Selects the scheduling strategy, which decides which thread runs next.",
         values: "uniform, priorities, pauses or slow-places",
-        default: "uniform",
         is_for_simulations: true,
         is_for_maintainers: false,
         apply: |environment, value| {
@@ -125,9 +108,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_STEPS",
-        meaning: "Adds timed [steps](play.md#steps) to the test, such as crashing a server.",
         values: "steps, such as `'1.5 crash 1; 2.5 restart 1'`",
-        default: "none",
         is_for_simulations: true,
         is_for_maintainers: false,
         apply: |environment, value| {
@@ -137,9 +118,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_TRACE",
-        meaning: "Writes each simulation's trace to this folder, which is created if necessary.",
         values: "a folder",
-        default: "no traces",
         is_for_simulations: true,
         is_for_maintainers: false,
         apply: |environment, value| {
@@ -152,9 +131,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_PICTURE",
-        meaning: "Writes the [failure report](reading-failures.md) for tests that pass, too.",
         values: "1",
-        default: "only for tests that fail",
         is_for_simulations: false,
         is_for_maintainers: false,
         apply: |environment, value| {
@@ -165,28 +142,21 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_PEAK_THREADS",
-        meaning: "Prints each test's peak number of threads. Linux only.",
         values: "1",
-        default: "not printed",
         is_for_simulations: false,
         is_for_maintainers: false,
         apply: |environment, value| enable_flag(&mut environment.options.counts_threads, value),
     },
     Variable {
         name: "LAB_STRICT",
-        meaning: "Fails a test if a thread outlives `kill`, or panics or aborts after the pass.",
         values: "1",
-        default: "print a warning",
         is_for_simulations: false,
         is_for_maintainers: false,
         apply: |environment, value| enable_flag(&mut environment.options.is_strict, value),
     },
     Variable {
         name: "LAB_GRADED",
-        meaning: "Adds the grader's [final check](submitting.md#previewing-your-score). \
-                  `failover` imitates its option `--require-failover`.",
         values: "1 or failover",
-        default: "no final check",
         is_for_simulations: false,
         is_for_maintainers: false,
         apply: |environment, value| {
@@ -201,10 +171,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_INFERRED",
-        meaning: "Turns the hunt's [inferred findings](reference/checks.md#inferred-findings) into \
-                  warnings.",
         values: "warn",
-        default: "they fail the run",
         is_for_simulations: false,
         is_for_maintainers: false,
         apply: |environment, value| {
@@ -215,18 +182,14 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_TWICE",
-        meaning: "Runs each seed twice, and fails the test if the runs differ.",
         values: "1",
-        default: "run once",
         is_for_simulations: true,
         is_for_maintainers: false,
         apply: |environment, value| enable_flag(&mut environment.checks_determinism, value),
     },
     Variable {
         name: "LAB_SIM_SWITCH",
-        meaning: "Gives each simulated thread a kernel thread, so that a debugger can see it.",
         values: "kernel",
-        default: "one kernel thread for all",
         is_for_simulations: true,
         is_for_maintainers: true,
         apply: |environment, value| {
@@ -237,9 +200,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_STOP",
-        meaning: "Triggers the debugger's breakpoint in a server's code at this virtual time.",
         values: "a time in seconds, optionally followed by a server number",
-        default: "no breakpoint",
         is_for_simulations: true,
         is_for_maintainers: true,
         apply: |environment, value| {
@@ -249,10 +210,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_SITES",
-        meaning: "Stores the preemption points of a `make sim-races` run, so that an unoptimized \
-                  build can replay it.",
         values: "a file",
-        default: "none",
         is_for_simulations: true,
         is_for_maintainers: true,
         apply: |environment, value| {
@@ -262,10 +220,7 @@ pub const VARIABLES: &[Variable] = &[
     },
     Variable {
         name: "LAB_MEMORY",
-        meaning: "Lets `make next`, `make sim` and `make hunt` remember failures. 0 turns \
-                  that off.",
         values: "1",
-        default: "on",
         is_for_simulations: false,
         is_for_maintainers: true,
         apply: |_, value| expect_one_of(&TRUTHY_VALUES, value),

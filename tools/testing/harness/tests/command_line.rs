@@ -7,6 +7,7 @@
 
 mod support;
 
+use harness::Variable;
 use std::io::{BufRead, BufReader, Read};
 use std::process::Stdio;
 use support::{SampleBinaryCopy, capture_output, run_sample, sample_command};
@@ -381,23 +382,24 @@ fn docs_list_every_environment_variable() {
             continue; // The handout has no pages for maintainers.
         }
         let docs = std::fs::read_to_string(workspace.join(page)).unwrap();
-        let mut rows = String::new();
+        let mut rows = docs.lines().filter(|line| line.starts_with("| `LAB_"));
         for variable in harness::VARIABLES {
             if variable.is_for_maintainers == is_maintainers_table {
+                let row = rows.next().unwrap_or_default();
                 let needs_sim = if variable.is_for_simulations {
                     "yes"
                 } else {
                     "no"
                 };
-                rows += &format!(
-                    "| `{}` | {} | {} | {} | {needs_sim} |\n",
-                    variable.name, variable.meaning, variable.values, variable.default
+                let Variable { name, values, .. } = variable;
+                assert!(
+                    row.starts_with(&format!("| `{name}` | "))
+                        && row.contains(&format!(" | {values} | "))
+                        && row.ends_with(&format!(" | {needs_sim} |")),
+                    "{page} lacks:\n| `{name}` | EFFECT | {values} | DEFAULT | {needs_sim} |"
                 );
             }
         }
-        assert!(
-            docs.contains(&format!("| --- |\n{rows}\n")),
-            "{page} must have a table with exactly these rows:\n{rows}"
-        );
+        assert_eq!(rows.next(), None, "{page} lists an unknown variable");
     }
 }
