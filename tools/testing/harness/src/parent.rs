@@ -35,7 +35,7 @@ mod temp_dir;
 mod test_binary;
 mod test_result;
 
-pub use launcher::{Launcher, TrustLevel};
+pub use launcher::Launcher;
 pub use ordered_runner::{OrderedResults, OrderedRunner};
 pub use outcome::{FailureSummary, PrintedFailure, TestOutcome, TestWarning};
 pub use run_options::RunOptions;

@@ -56,7 +56,7 @@ pub(super) fn limit_late_output() {
         return;
     };
     // The parent can limit only what passes through it.
-    if request.inherits_stderr
+    if request.inherits_stderr()
         && let Ok(stderr) = duplicate_stderr()
         && USERS_STDERR.set(stderr).is_ok()
     {

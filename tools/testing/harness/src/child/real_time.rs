@@ -18,7 +18,7 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     sim::os::request_precise_timers();
     let wants_report = request.wants_report();
     // The grader writes no report, but its feedback has the same explanation as a student's run.
-    if wants_report || request.is_untrusted {
+    if wants_report || request.is_untrusted() {
         record::enable();
         record::record_rpcs();
         record::check_decoded_types(Some(service_observer::observe_in_real_time));

@@ -88,7 +88,7 @@ fn print_warning(call: &str) {
     let headline = format!("warning: {call} has been stuck for {seconds} s. The test goes on.");
     hang::print_threads(|threads| print_part(&format!("\n{headline}\n{threads}")));
     // The analysis could slow down a test that is being graded, and that may still pass.
-    if ipc::request().is_some_and(|request| request.is_untrusted) {
+    if ipc::request().is_some_and(|request| request.is_untrusted()) {
         return;
     }
     // The warning is still useful without the requests.

@@ -68,7 +68,7 @@ pub fn send_metrics(metrics: String) {
 /// Returns whether the grader is running this test on a submission, or `LAB_GRADED` asks to repeat
 /// such a run.
 pub fn is_graded() -> bool {
-    ipc::request().is_some_and(|request| request.is_untrusted || request.options.is_graded)
+    ipc::request().is_some_and(|request| request.is_untrusted() || request.options.is_graded)
 }
 
 /// Returns whether the test must end with a check that every majority can replace the other

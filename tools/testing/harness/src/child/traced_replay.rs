@@ -54,11 +54,11 @@ pub(super) fn replay(segments: Vec<usize>, failure: RunPoint) -> Option<Vec<Trac
     if !protocol::was_started_as_child() {
         return None;
     }
-    let mut request = ipc::request()?.clone();
+    let mut request = ipc::request().filter(|own| !own.is_untrusted())?.clone();
     let run = request.simulation.as_mut()?;
     let is_debugged = run.stop.is_some();
     let is_slow = sim::os::process_cpu_time() > MAX_REPLAY_CPU_TIME;
-    if request.is_untrusted || is_debugged || is_slow || segments.is_empty() {
+    if is_debugged || is_slow || segments.is_empty() {
         return None;
     }
     // The replay must not overwrite this run's file.

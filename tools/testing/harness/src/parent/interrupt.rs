@@ -94,7 +94,7 @@ impl InterruptWatch<'_> {
         let is_graded_alone =
             request.options.is_graded && request.simulation.is_none() && !request.is_side_by_side;
         let is_stuck = child.results.is_stuck;
-        is_shown && !request.is_untrusted && (has_failed || is_stuck || is_graded_alone)
+        is_shown && !request.is_untrusted() && (has_failed || is_stuck || is_graded_alone)
     }
 
     fn describe_failure(&self, child: &ChildProcess) -> Option<String> {
@@ -141,7 +141,7 @@ impl InterruptWatch<'_> {
         let test = &self.request.test;
         match (
             child.results.has_final_result(),
-            self.request.inherits_stderr,
+            self.request.inherits_stderr(),
         ) {
             (true, true) => String::new(),
             (true, false) => format!("\n{test}:\n{}", result.unwrap_or_default()),

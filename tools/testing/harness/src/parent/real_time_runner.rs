@@ -2,16 +2,15 @@
 //! the order and format of tests that run one after the other.
 
 use super::job_limit::max_real_time_tests;
-use super::launcher::TrustLevel;
 use super::leak_warning::LeakWarningLimit;
 use super::ordered_jobs::start_jobs;
 use super::outcome::{DetailedOutcome, FailureSummary, TestOutcome, TestWarning};
 use super::run_options::RunOptions;
-use super::runner::{self, ChildRun, HANG_REPORT_TIMEOUT};
+use super::runner::{self, HANG_REPORT_TIMEOUT};
 use super::test_binary::{TestBinary, launcher_for};
 use super::test_result::FinishedTest;
 use crate::environment::Environment;
-use crate::protocol::{RunRequest, format_warning};
+use crate::protocol::{RunRequest, TrustLevel};
 use crate::terminal::{format_for_terminal, wrap_message, write_test_output};
 use anyhow::Result;
 use crossbeam_channel::{Receiver, Sender};
@@ -62,15 +61,10 @@ enum RunEvent {
 }
 
 struct FinishedRun {
-    child: ChildRun,
-    duration: Duration,
-    /// Whether another run overlapped this one.
-    was_beside_others: bool,
-}
-
-struct FailedRun {
     number: u64,
     test: FinishedTest,
+    duration: Duration,
+    /// Whether another run overlapped this one.
     was_beside_others: bool,
 }
 
@@ -127,23 +121,18 @@ impl RealTimeRunner {
                     has_unfinished_line = bytes.last().is_some_and(|&byte| byte != b'\n');
                 }
             };
-            let run = self.finish_run(test, run_count, on_output);
+            let mut run = self.finish_run(test, run_count, on_output);
+            self.shared
+                .leak_warning
+                .show_first(&mut run.test, on_output);
             duration += run.duration;
             if tests.options.is_quiet && printed_failure.is_none() {
-                let printed = run.child.test.printed_failure();
+                let printed = run.test.printed_failure();
                 printed_failure = printed.map(|printed| printed.preceded_by(earlier_bytes));
             }
-            match run.child.test.result {
+            match run.test.result {
                 Ok(pass) => warnings.extend(pass.remarks),
-                Err(_) => failures.push(FailedRun {
-                    number: run_count,
-                    test: run.child.test,
-                    was_beside_others: run.was_beside_others,
-                }),
-            }
-            if let Some(text) = self.shared.leak_warning.keep_first(run.child.leak_warning) {
-                on_output(wrap_message(&format_warning(&text)).as_bytes());
-                warnings.push(text);
+                Err(_) => failures.push(run),
             }
         }
         if has_unfinished_line {
@@ -178,13 +167,8 @@ impl RealTimeRunner {
         number: u64,
         on_output: &mut dyn FnMut(&[u8]),
     ) -> FinishedRun {
-        let trust = if self.shared.tests.options.is_quiet {
-            TrustLevel::OneOfMany
-        } else {
-            TrustLevel::Own
-        };
         self.receive_run(on_output)
-            .unwrap_or_else(|| self.shared.run(test, number, trust, on_output))
+            .unwrap_or_else(|| self.shared.run(test, number, on_output))
     }
 
     /// Forwards the next job's output, and returns its run, if it has one.
@@ -236,20 +220,20 @@ impl SharedState {
         // The receiver is gone only if the run was canceled.
         let send = |event| drop(events.send(event));
         let on_output = &mut |bytes: &[u8]| send(RunEvent::Output(bytes.to_vec()));
-        let run = self.run(test, number, TrustLevel::OneOfMany, on_output);
+        let run = self.run(test, number, on_output);
         send(RunEvent::Finished(Box::new(run)));
     }
 
-    fn run(
-        &self,
-        test: usize,
-        number: u64,
-        trust: TrustLevel,
-        on_output: &mut dyn FnMut(&[u8]),
-    ) -> FinishedRun {
+    fn run(&self, test: usize, number: u64, on_output: &mut dyn FnMut(&[u8])) -> FinishedRun {
         let tests = &self.tests;
         let name = tests.names[test];
+        let trust = if self.is_side_by_side || tests.options.is_quiet {
+            TrustLevel::OneOfMany
+        } else {
+            TrustLevel::Own
+        };
         let request = RunRequest {
+            trust,
             lists_late_panic: true,
             is_side_by_side: self.is_side_by_side,
             omits_leak_warning: self.leak_warning.has_warned(),
@@ -261,17 +245,18 @@ impl SharedState {
         let started = Instant::now();
         let finished_before = self.finished_runs.load(Ordering::SeqCst);
         self.started_runs.fetch_add(1, Ordering::SeqCst);
-        let child = match launcher_for(tests.binary.as_ref(), &tests.options) {
+        let finished = match launcher_for(tests.binary.as_ref(), &tests.options) {
             Ok(mut launcher) => {
                 let is_canceled = &|| self.is_canceled(test);
-                runner::run_child(&mut launcher, trust, request, limit, is_canceled, on_output)
+                runner::run_child(&mut launcher, request, limit, is_canceled, on_output)
             }
             Err(failure) => failure.into(),
         };
         let was_beside_others = self.started_runs.load(Ordering::SeqCst) > finished_before + 1;
         self.finished_runs.fetch_add(1, Ordering::SeqCst);
         FinishedRun {
-            child,
+            number,
+            test: finished,
             duration: started.elapsed(),
             was_beside_others,
         }
@@ -283,7 +268,7 @@ impl RealTimeTests {
     fn summarize_failures(
         &self,
         name: &str,
-        failures: &[FailedRun],
+        failures: &[FinishedRun],
         run_count: u64,
     ) -> Option<FailureSummary> {
         let first = failures.first()?;

@@ -8,13 +8,14 @@
 use super::child_process::ChildProcess;
 use super::child_results::{ChildResults, ReportedResult};
 use super::interrupt::{InterruptWatch, exit_if_interrupted, format_missing_analysis};
-use super::launcher::{Launcher, TrustLevel};
+use super::launcher::Launcher;
+use super::leak_warning::LeakWarningLimit;
 use super::output_limit::OutputUse;
 use super::printed_output::PrintedOutput;
 use super::test_result::{FinishedTest, TestFailure, TestPass};
 use crate::environment::warns_of_inferred_findings;
 use crate::protocol::{
-    LeakPolicy, OvertimePolicy, ReportPolicy, RunRequest, TestOptions, format_warning,
+    LeakPolicy, OvertimePolicy, ReportPolicy, RunRequest, TestOptions, TrustLevel, format_warning,
 };
 use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
 use report::{Artifacts, SimulatedRun};
@@ -80,16 +81,8 @@ pub struct GradingOptions {
 /// Recording is slow, so a simulation normally runs without it first. If the test fails, it runs
 /// again with recording, which does not affect the run.
 pub fn run_test(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedTest {
-    let TestRun {
-        launch: mut launcher,
-        test,
-        limit,
-        trust,
-        workspace,
-        simulation,
-        left_threads,
-        grading,
-    } = run;
+    let mut launcher = run.launch;
+    let simulation = run.simulation;
     let report_policy = match &simulation {
         None => ReportPolicy::OnFailure,
         Some(simulation) if !simulation.is_shown => ReportPolicy::Never,
@@ -99,11 +92,11 @@ pub fn run_test(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedT
     let mut options = TestOptions {
         report_policy,
         // A grade must not depend on the grader's environment.
-        warns_of_inferred: trust != TrustLevel::Foreign
+        warns_of_inferred: run.trust != TrustLevel::Foreign
             && warns_of_inferred_findings().unwrap_or(false),
         ..TestOptions::default()
     };
-    if let Some(grading) = grading {
+    if let Some(grading) = run.grading {
         options.requires_failover = grading.requires_failover;
         options.is_minimal = grading.is_minimal;
         options.memory_limit_mib = Some(grading.memory_limit_mib);
@@ -122,18 +115,19 @@ pub fn run_test(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedT
         is_side_by_side: simulation
             .as_ref()
             .is_some_and(|run| run.hunted.is_some() && !run.is_shown),
-        workspace: workspace.map(Path::to_path_buf),
+        trust: run.trust,
+        workspace: run.workspace.map(Path::to_path_buf),
         simulation: simulation.map(|simulation| SimulatedRun {
             on_kernel_threads: simulation.stop.is_some(),
             ..simulation
         }),
-        leak_policy: left_threads,
-        ..RunRequest::new(test, options)
+        leak_policy: run.left_threads,
+        ..RunRequest::new(run.test, options)
     };
     if report_policy == ReportPolicy::Never || may_replay_overtime {
-        simulate_and_record_failure(&mut launcher, trust, request, limit, on_output)
+        simulate_and_record_failure(&mut launcher, request, run.limit, on_output)
     } else {
-        run_once(&mut launcher, trust, request, limit, on_output)
+        run_once(&mut launcher, request, run.limit, on_output)
     }
 }
 
@@ -141,7 +135,6 @@ pub fn run_test(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedT
 /// the failure, and returns the output and result of the second run instead.
 fn simulate_and_record_failure(
     launcher: &mut Launcher,
-    trust: TrustLevel,
     mut request: RunRequest,
     limit: Duration,
     on_output: &mut dyn FnMut(&[u8]),
@@ -158,10 +151,10 @@ fn simulate_and_record_failure(
     };
     let mut output = Vec::new();
     let buffer = &mut |bytes: &[u8]| output.extend_from_slice(bytes);
-    let mut finished = run_once(launcher, trust, first_request, limit, buffer);
+    let mut finished = run_once(launcher, first_request, limit, buffer);
 
     // The grader needs its time to repeat such a test in real time.
-    let is_left_to_grader = finished.is_simulator_limit && trust == TrustLevel::Foreign;
+    let is_left_to_grader = finished.is_simulator_limit && request.is_untrusted();
     let failure = finished.failure();
     let lacks_recording = !is_recorded && failure.is_some();
     let missed_deadline = failure.and_then(|failure| failure.missed_deadline);
@@ -171,9 +164,7 @@ fn simulate_and_record_failure(
             request.skipped_overtime = failure.overtime;
         }
         let remaining = limit.saturating_sub(started.elapsed());
-        if let Some(recorded) =
-            rerun_with_recording(launcher, trust, request, remaining, &mut output)
-        {
+        if let Some(recorded) = rerun_with_recording(launcher, request, remaining, &mut output) {
             finished.result = recorded.result;
         }
     }
@@ -187,7 +178,6 @@ fn simulate_and_record_failure(
 /// the first failure still counts, and this appends a note to `output`.
 pub(super) fn rerun_with_recording(
     launcher: &mut Launcher,
-    trust: TrustLevel,
     mut request: RunRequest,
     limit: Duration,
     output: &mut Vec<u8>,
@@ -195,7 +185,7 @@ pub(super) fn rerun_with_recording(
     request.is_recorded = true;
     request.first_run_output = Some(String::from_utf8_lossy(output).into_owned());
     let mut recorded_output = Vec::new();
-    let finished = run_once(launcher, trust, request, limit, &mut |bytes| {
+    let finished = run_once(launcher, request, limit, &mut |bytes| {
         recorded_output.extend_from_slice(bytes);
     });
     if finished.failure().is_none() {
@@ -209,61 +199,28 @@ pub(super) fn rerun_with_recording(
 /// Like [`run_test`], but never reruns the test.
 fn run_once(
     launcher: &mut Launcher,
-    trust: TrustLevel,
     request: RunRequest,
     limit: Duration,
     on_output: &mut dyn FnMut(&[u8]),
 ) -> FinishedTest {
-    let mut run = run_child(launcher, trust, request, limit, &|| false, on_output);
-    if let (Ok(pass), Some(warning)) = (&mut run.test.result, run.leak_warning) {
-        on_output(wrap_message(&format_warning(&warning)).as_bytes());
-        pass.remarks.push(warning);
-        run.test.has_leak_warning = true;
-    }
-    run.test
-}
-
-/// The result of [`run_child`].
-pub(super) struct ChildRun {
-    pub(super) test: FinishedTest,
-    /// The warning about leaked threads, which is in neither the output nor the test's warnings.
-    pub(super) leak_warning: Option<String>,
-    /// The one among the test's warnings that says that it could not check its rule.
-    pub(super) unchecked_rule: Option<String>,
-    /// Whether the test passed, but some of the user's steps missed.
-    pub(super) is_inconclusive: bool,
-    /// The CPU time of a pass, or its real time if the child did not report that.
-    pub(super) cpu_time: Duration,
-}
-
-impl From<TestFailure> for ChildRun {
-    fn from(failure: TestFailure) -> ChildRun {
-        ChildRun {
-            test: failure.into(),
-            leak_warning: None,
-            unchecked_rule: None,
-            is_inconclusive: false,
-            cpu_time: Duration::ZERO,
-        }
-    }
+    let mut finished = run_child(launcher, request, limit, &|| false, on_output);
+    LeakWarningLimit::default().show_first(&mut finished, on_output);
+    finished
 }
 
 /// Runs a test in one child process, which is killed early if `is_canceled` returns true. This
 /// function generates the secret token with which the child reports a pass.
 pub(super) fn run_child(
     launcher: &mut Launcher,
-    trust: TrustLevel,
     mut request: RunRequest,
     limit: Duration,
     is_canceled: &dyn Fn() -> bool,
     on_output: &mut dyn FnMut(&[u8]),
-) -> ChildRun {
+) -> FinishedTest {
     exit_if_interrupted();
     let started = Instant::now();
     // The code under test could find the token in its own process's memory, but nowhere else.
     request.token = format!("{:032x}", rand::random::<u128>());
-    request.is_untrusted = trust == TrustLevel::Foreign;
-    request.inherits_stderr = trust == TrustLevel::Own;
     if !request.is_recorded {
         request.options.report_policy = ReportPolicy::Never;
     }
@@ -276,13 +233,13 @@ pub(super) fn run_child(
         }
     }
 
-    let mut child = match ChildProcess::spawn(launcher, trust, &request) {
+    let mut child = match ChildProcess::spawn(launcher, &request) {
         Ok(child) => child,
         Err(error) => return TestFailure::NotStarted(error).into(),
     };
     let output_use = if request.is_side_by_side {
         OutputUse::KeptBesideOthers
-    } else if trust == TrustLevel::Own && request.simulation.is_none() {
+    } else if request.inherits_stderr() && request.simulation.is_none() {
         OutputUse::Printed
     } else {
         OutputUse::Kept
@@ -315,7 +272,8 @@ pub(super) fn run_child(
         request.simulation.is_some() && !has_exited && !results.has_final_result();
     let reached_memory_limit = child.reached_memory_limit;
     let is_simulator_limit = results.is_simulator_limit;
-    if request.is_untrusted && !results.has_started && !is_slow_simulation && !is_simulator_limit {
+    if request.is_untrusted() && !results.has_started && !is_slow_simulation && !is_simulator_limit
+    {
         let status = status.map_or("status unknown".to_string(), |status| status.to_string());
         let error = std::io::Error::other(format!("it ended before the test began ({status})"));
         return TestFailure::NotStarted(error).into();
@@ -354,22 +312,17 @@ pub(super) fn run_child(
         }
         result
     } else {
-        let mut run = ChildRun::from(match reached_memory_limit {
+        let mut finished = FinishedTest::from(match reached_memory_limit {
             Some(limit_mib) => TestFailure::OutOfMemory { limit_mib },
             None if has_exited => TestFailure::Ended { status },
             None => TestFailure::Hung(limit),
         });
-        run.test.has_suspended_threads = results.has_suspended_threads;
-        run.test.is_simulator_limit = results.has_suspended_threads;
-        return run;
+        finished.has_suspended_threads = results.has_suspended_threads;
+        finished.is_simulator_limit = results.has_suspended_threads;
+        return finished;
     };
-    ChildRun {
-        leak_warning: results.leak_warning.take(),
-        unchecked_rule: results.unchecked_rule.take(),
-        is_inconclusive: results.is_inconclusive,
-        cpu_time: results.cpu_time.unwrap_or(started.elapsed()),
-        test: build_finished_test(result, result_offset, results, &request),
-    }
+    results.cpu_time.get_or_insert(started.elapsed());
+    build_finished_test(result, result_offset, results, &request)
 }
 
 /// Supervises a child until it exits, runs out of time, memory or budget, or is canceled or
@@ -392,10 +345,10 @@ fn supervise(
             return true;
         }
         let results = &child.results;
-        if results.has_final_result() && (request.is_untrusted || !results.has_failed()) {
+        if results.has_final_result() && (request.is_untrusted() || !results.has_failed()) {
             return wait_for_exit(child, on_output);
         }
-        if results.has_failed() && !request.is_untrusted && !is_explaining {
+        if results.has_failed() && !request.is_untrusted() && !is_explaining {
             is_explaining = true;
             deadline = Instant::now() + REPORT_WRITE_TIMEOUT;
         }
@@ -458,7 +411,7 @@ fn build_finished_test(
         } => {
             failure.warnings = results.warnings;
             // An untrusted child writes no report, so any paths from it are forged.
-            failure.files = results.artifacts.filter(|_| !request.is_untrusted);
+            failure.files = results.artifacts.filter(|_| !request.is_untrusted());
             Err(TestFailure::Failed {
                 failure,
                 offset: result_offset,
@@ -474,5 +427,9 @@ fn build_finished_test(
         result,
         has_suspended_threads,
         has_leak_warning: false,
+        leak_warning: results.leak_warning,
+        unchecked_rule: results.unchecked_rule,
+        is_inconclusive: results.is_inconclusive,
+        cpu_time: results.cpu_time.unwrap_or_default(),
     }
 }

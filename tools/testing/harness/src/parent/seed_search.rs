@@ -1,6 +1,5 @@
 //! Simulates one test with many seeds, only to learn which of them pass.
 
-use super::launcher::TrustLevel;
 use super::ordered_jobs::start_jobs;
 use super::run_options::RunOptions;
 use super::runner;
@@ -54,7 +53,6 @@ impl SeedSearch {
             }
             let run = runner::run_child(
                 &mut binary.command(&RunOptions::default()).into(),
-                TrustLevel::OneOfMany,
                 request,
                 limit,
                 &|| flag.load(Ordering::SeqCst),
@@ -62,7 +60,7 @@ impl SeedSearch {
             );
             let cpu_time = run.cpu_time;
             // The receiver is gone only if the search was canceled.
-            let _ = results.send(match run.test.result {
+            let _ = results.send(match run.result {
                 Ok(_) => SeedResult::Passed { cpu_time },
                 Err(TestFailure::NotStarted(_) | TestFailure::Hung(_)) => SeedResult::Unknown,
                 Err(_) => SeedResult::Failed { seed },

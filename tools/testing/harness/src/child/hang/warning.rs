@@ -76,7 +76,7 @@ fn outline(trace: &str) -> String {
 }
 
 fn is_warning_visible() -> bool {
-    ipc::request().is_some_and(|request| request.inherits_stderr)
+    ipc::request().is_some_and(|request| request.inherits_stderr())
 }
 
 /// Passes the lines about any storm, and the trace of a clerk's oldest pending operation, to
