@@ -36,7 +36,7 @@ mod test_binary;
 mod test_result;
 
 pub use launcher::Launcher;
-pub use ordered_runner::{OrderedResults, OrderedRunner};
+pub use ordered_runner::OrderedRunner;
 pub use outcome::{FailureSummary, PrintedFailure, TestOutcome, TestWarning};
 pub use run_options::RunOptions;
 pub use runner::{GradingOptions, TestRun, run_test};

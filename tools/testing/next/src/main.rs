@@ -50,16 +50,14 @@ fn run() -> Result<ExitCode> {
     let selection = LabPart::from_lab_variable(&arguments.next().unwrap_or_default())?;
     let builder = Builder::new(lab::workspace_root()?);
     match arguments.next().as_deref() {
-        None => first_failure::run(
-            &builder,
-            &OrderedRunner::from_env()?,
-            selection,
-            Screen::for_one_run(),
-        ),
+        None => {
+            let screen = Screen { is_watching: false };
+            first_failure::run(&builder, &OrderedRunner::from_env()?, selection, screen)
+        }
         Some("--watch") => {
             let runner = OrderedRunner::from_env()?;
-            let run_once =
-                || first_failure::run(&builder, &runner, selection, Screen::for_watching());
+            let screen = Screen { is_watching: true };
+            let run_once = || first_failure::run(&builder, &runner, selection, screen);
             watch::run_after_each_save(&builder, run_once)
         }
         Some("--all") => {

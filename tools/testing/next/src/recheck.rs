@@ -6,8 +6,8 @@
 use crate::summary;
 use anyhow::Result;
 use harness::{
-    FailureFrequency, FailureMemory, OrderedRunner, RememberedFailure, RunKind, SeedResult,
-    TestBinary, TestOutcome,
+    FailureFrequency, FailureMemory, FailureSummary, OrderedRunner, RememberedFailure, RunKind,
+    SeedResult, TestBinary, TestOutcome,
 };
 use lab::LabPart;
 use std::time::Duration;
@@ -72,14 +72,9 @@ impl<'a> FailureTracker<'a> {
 
     /// Remembers a test that has just failed. If the failure is new, this returns it, so that the
     /// caller can show it first and then call [`sample_frequency`](Self::sample_frequency).
-    pub fn remember(
-        &self,
-        kind: RunKind,
-        outcome: &TestOutcome,
-        seed: Option<u64>,
-    ) -> Option<RememberedFailure> {
-        let message = &outcome.failure.as_ref()?.message;
-        let mut failure = RememberedFailure::new(kind, &outcome.test, seed);
+    pub fn remember(&self, kind: RunKind, outcome: &TestOutcome) -> Option<RememberedFailure> {
+        let FailureSummary { message, seed, .. } = outcome.failure.as_ref()?;
+        let mut failure = RememberedFailure::new(kind, &outcome.test, *seed);
         failure.headline = message.lines().next().unwrap_or_default().to_string();
         failure.variables = self.runner.variable_settings();
         failure.first_test = self.first_test.to_string();

@@ -4,19 +4,10 @@ use super::outcome::TestOutcome;
 use crate::terminal::wrap_message;
 use anyhow::{Context, Result};
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-
-/// One line of an [`OutcomeLog`].
-#[derive(Serialize, Deserialize)]
-pub(super) struct LoggedOutcome {
-    pub(super) outcome: TestOutcome,
-    /// The lowest seed that failed.
-    pub(super) failed_seed: Option<u64>,
-}
 
 /// The file from which `make sim` reads the outcomes, which has one JSON object on each line.
 pub(super) struct OutcomeLog {
@@ -36,13 +27,9 @@ impl OutcomeLog {
     }
 
     /// Adds an outcome, which replaces any earlier one of the same test.
-    pub(super) fn append(&self, failed_seed: Option<u64>, outcome: &TestOutcome) {
-        let logged = LoggedOutcome {
-            outcome: outcome.clone(),
-            failed_seed,
-        };
+    pub(super) fn append(&self, outcome: &TestOutcome) {
         let write = || -> Result<()> {
-            let line = serde_json::to_string(&logged)? + "\n";
+            let line = serde_json::to_string(outcome)? + "\n";
             Ok(self.file.lock().write_all(line.as_bytes())?)
         };
         if let Err(error) = write() {
@@ -67,13 +54,13 @@ impl OutcomeLog {
 }
 
 /// Returns the last outcome of each test in the log at `path`, or `None` if there is no such file.
-pub(super) fn read_outcomes(path: &Path) -> Option<Vec<LoggedOutcome>> {
+pub(super) fn read_outcomes(path: &Path) -> Option<Vec<TestOutcome>> {
     let bytes = fs::read(path).ok()?;
-    let lines = serde_json::Deserializer::from_slice(&bytes).into_iter::<LoggedOutcome>();
-    let mut outcomes: Vec<LoggedOutcome> = Vec::new();
+    let lines = serde_json::Deserializer::from_slice(&bytes).into_iter::<TestOutcome>();
+    let mut outcomes: Vec<TestOutcome> = Vec::new();
     // Ctrl-C may have cut off the last line.
     for logged in lines.map_while(Result::ok) {
-        outcomes.retain(|earlier| earlier.outcome.test != logged.outcome.test);
+        outcomes.retain(|earlier| earlier.test != logged.test);
         outcomes.push(logged);
     }
     Some(outcomes)

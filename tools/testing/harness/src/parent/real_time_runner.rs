@@ -4,7 +4,7 @@
 use super::job_limit::max_real_time_tests;
 use super::leak_warning::LeakWarningLimit;
 use super::ordered_jobs::start_jobs;
-use super::outcome::{DetailedOutcome, FailureSummary, TestOutcome, TestWarning};
+use super::outcome::{FailureSummary, PrintedFailure, TestOutcome, TestWarning};
 use super::run_options::RunOptions;
 use super::runner::{self, HANG_REPORT_TIMEOUT};
 use super::test_binary::{TestBinary, launcher_for};
@@ -95,9 +95,9 @@ impl RealTimeRunner {
         Ok(RealTimeRunner { shared, jobs })
     }
 
-    /// Waits for the next test, and returns its outcome and its warnings. Unless the options ask
-    /// for a quiet run, the test's output is printed as it arrives.
-    pub(super) fn finish_next_test(&self) -> DetailedOutcome {
+    /// Waits for the next test, and returns its outcome. Unless the options ask for a quiet run,
+    /// the test's output is printed as it arrives.
+    pub(super) fn finish_next_test(&self) -> TestOutcome {
         let tests = &self.shared.tests;
         let test = self.shared.current_test.load(Ordering::SeqCst);
         let name = tests.names[test];
@@ -142,20 +142,16 @@ impl RealTimeRunner {
         // Skip this test's canceled runs, up to and including its `EndOfTest`.
         while self.receive_run(&mut |_| ()).is_some() {}
 
-        let outcome = TestOutcome {
-            test: name.to_string(),
-            output,
-            failure: tests.summarize_failures(name, &failures, run_count),
-        };
         let to_warning = |text| TestWarning {
             test: name.to_string(),
             text,
             replay_command: String::new(),
         };
-        DetailedOutcome {
-            outcome,
+        TestOutcome {
+            test: name.to_string(),
+            output,
+            failure: tests.summarize_failures(name, &failures, run_count, printed_failure),
             warnings: warnings.into_iter().map(to_warning).collect(),
-            printed_failure,
             duration,
         }
     }
@@ -245,7 +241,7 @@ impl SharedState {
         let started = Instant::now();
         let finished_before = self.finished_runs.load(Ordering::SeqCst);
         self.started_runs.fetch_add(1, Ordering::SeqCst);
-        let finished = match launcher_for(tests.binary.as_ref(), &tests.options) {
+        let finished = match launcher_for(tests.binary.as_ref()) {
             Ok(mut launcher) => {
                 let is_canceled = &|| self.is_canceled(test);
                 runner::run_child(&mut launcher, request, limit, is_canceled, on_output)
@@ -270,11 +266,13 @@ impl RealTimeTests {
         name: &str,
         failures: &[FinishedRun],
         run_count: u64,
+        printed: Option<PrintedFailure>,
     ) -> Option<FailureSummary> {
         let first = failures.first()?;
         let mut summary = FailureSummary {
             message: first.test.summary(),
             repeats_output: first.test.failure().is_some() && run_count == 1,
+            printed,
             ..FailureSummary::default()
         };
         if run_count > 1 {
@@ -286,8 +284,7 @@ impl RealTimeTests {
             }
         }
         if failures.iter().all(|run| run.was_beside_others) {
-            let binary = self.binary.as_ref();
-            let cargo = binary.map(|binary| binary.cargo_command(&self.options));
+            let cargo = self.binary.as_ref().map(TestBinary::cargo_command);
             summary.replay_instructions = format!(
                 "note: {name} failed while other tests were running.\n  \
                  A busy machine can make correct code miss a time limit. To run the test \

@@ -1,7 +1,6 @@
 //! Simulates one test with many seeds, only to learn which of them pass.
 
 use super::ordered_jobs::start_jobs;
-use super::run_options::RunOptions;
 use super::runner;
 use super::test_binary::TestBinary;
 use super::test_result::TestFailure;
@@ -52,7 +51,7 @@ impl SeedSearch {
                 simulation.seed = seed;
             }
             let run = runner::run_child(
-                &mut binary.command(&RunOptions::default()).into(),
+                &mut binary.command().into(),
                 request,
                 limit,
                 &|| flag.load(Ordering::SeqCst),

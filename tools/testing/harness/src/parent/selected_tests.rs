@@ -115,13 +115,12 @@ fn real_time_case(
     TestCase::new(name, move || {
         // This sets the test apart from the last one, or ends the line that names it.
         write_test_output(b"\n");
-        let finished = runner.finish_next_test();
-        let outcome = finished.outcome;
+        let outcome = runner.finish_next_test();
         assert_eq!(
             outcome.test, name,
             "the cases must run in the runner's order"
         );
-        let case = FinishedCase::new(&outcome, finished.duration);
+        let case = FinishedCase::new(&outcome, outcome.duration);
         outcomes.lock().push(outcome);
         case
     })
