@@ -51,11 +51,11 @@ use crate::failure_memory::FailureMemory;
 use crate::terminal::{divert_test_output, write_stdout, write_test_output};
 use crate::test::Test;
 use anyhow::Result;
-use arguments::{Arguments, Caller};
+use arguments::Arguments;
 use cargo_command::CargoCommand;
 use lab::{Lab, LabPart};
 use libtest::OutputFormat;
-use selected_tests::{Selection, run_selected};
+use selected_tests::{run_selected, select_cases};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -94,49 +94,40 @@ pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -
         eprint!("{filter_errors}");
         return Ok(ExitCode::from(NO_MATCH_EXIT_CODE));
     }
-    let student_lab = lab_under_test().filter(|_| arguments.caller == Caller::User);
+    let student_lab = lab_under_test().filter(|_| !arguments.is_from_make_sim());
     if student_lab == Some(Lab::Three)
         && CargoCommand::from_parent_process().is_some_and(|cargo| cargo.is_plain())
         && !first_task::check_raft_elects_a_leader()?
     {
         return Ok(libtest::exit_code(true));
     }
-    let first_candidate = if arguments.is_only_simulated {
-        tests.len()
-    } else {
-        0
-    };
-    let selected = arguments.selected_tests(&names[first_candidate..]);
-    let is_simulated = environment.is_simulated;
-    let real_time_count = if is_simulated { 0 } else { tests.len() };
     let has_steps = !environment.template.steps.as_slice().is_empty();
     let replayed_seed = environment
         .first_seed
         .filter(|_| environment.runs_per_test == 1 && lab_under_test().is_some());
-    if !is_simulated && lab_under_test().is_none() {
+    if !environment.is_simulated && lab_under_test().is_none() {
         environment.first_seed = Some(TOOL_TEST_SEED);
     }
 
-    let selection = Selection {
-        names: &names,
-        real_time_count,
-        selected: &selected,
-    };
-    if let Some(error) = empty_run::find_error(&arguments, selection) {
+    let cases = select_cases(&arguments, &environment, &names, tests.len());
+    if let Some(error) = empty_run::find_error(&arguments, &cases) {
         eprintln!("{error}");
         return Ok(ExitCode::from(NO_MATCH_EXIT_CODE));
     }
-    let results = run_selected(&arguments, environment, selection, default_limit)?;
+    let outcomes = run_selected(&arguments, environment, &cases, names.len(), default_limit)?;
     interrupt::exit_if_interrupted();
-    let mut has_failed = results.has_failed;
+    let mut has_failed = outcomes.iter().any(TestOutcome::has_failed);
     // `make sim` has a summary of its own, and a list must contain only tests.
-    if arguments.caller == Caller::User && !arguments.libtest.list {
-        skipped::print_reason(&selected);
-        print_replay_instructions(&results.real_time_outcomes);
-        print_replay_instructions(&results.simulated_outcomes);
+    if !arguments.is_from_make_sim() && !arguments.libtest.list {
+        if let Some(reason) = skipped::find_reason(&cases) {
+            eprintln!("note: {reason}");
+        }
+        for failure in outcomes.iter().flat_map(|outcome| &outcome.failure) {
+            write_test_output(failure.replay_instructions.as_bytes());
+        }
     }
     if let Some(seed) = replayed_seed {
-        eprint!("{}", passed_replay_note(seed, &results.simulated_outcomes));
+        eprint!("{}", passed_replay_note(seed, &outcomes));
     }
     if lab::HAS_MAKE && student_lab.is_some() && has_failed && arguments.filters.is_empty() {
         eprintln!("note: to see only the first graded test that fails, run: make next");
@@ -174,14 +165,6 @@ pub fn passed_replay_note(seed: u64, outcomes: &[TestOutcome]) -> String {
         .iter()
         .rfind(|failure| failure.seed == Some(seed) && has_passed(&failure.test));
     replayed.map_or(String::new(), |failure| failure.passed_replay_note())
-}
-
-fn print_replay_instructions(outcomes: &[TestOutcome]) {
-    for outcome in outcomes {
-        if let Some(failure) = &outcome.failure {
-            write_test_output(failure.replay_instructions.as_bytes());
-        }
-    }
 }
 
 /// Returns an error message for each filter that matches no test. A match in another test binary

@@ -64,73 +64,8 @@ const GO_FILTER_OPTIONS: [&str; 3] = ["-run", "--run", "-test.run"];
 /// The flags of `go test` that are ignored.
 const GO_IGNORED_FLAGS: [&str; 2] = ["-v", "-test.v"];
 
-/// Options of libtest or `go test` that the harness rejects with a specific hint.
-struct UnsupportedOptions {
-    names: &'static [&'static str],
-    hint: &'static str,
-}
-
-const UNSUPPORTED_OPTIONS: [UnsupportedOptions; 10] = [
-    UnsupportedOptions {
-        names: &["--bench", "-bench", "-benchtime", "-benchmem"],
-        hint: "there are no benchmarks, but labrpc's test_benchmark prints its timing",
-    },
-    UnsupportedOptions {
-        names: &["-count", "--count", "-test.count"],
-        hint: "set LAB_RUNS to the number of runs",
-    },
-    UnsupportedOptions {
-        names: &["-parallel"],
-        hint: "set LAB_JOBS to the number of tests that run at once",
-    },
-    UnsupportedOptions {
-        names: &["-race", "--race"],
-        hint: "safe Rust rejects data races at compile time",
-    },
-    UnsupportedOptions {
-        names: &["-timeout", "--timeout"],
-        hint: "each test has a fixed time limit",
-    },
-    UnsupportedOptions {
-        names: &["-failfast", "-short", "-cover", "-cpu"],
-        hint: "remove it",
-    },
-    UnsupportedOptions {
-        names: &["-list"],
-        hint: "use --list",
-    },
-    UnsupportedOptions {
-        names: &["--logfile"],
-        hint: "redirect the output instead: cargo test ... > file",
-    },
-    UnsupportedOptions {
-        names: &["--shuffle", "--shuffle-seed"],
-        hint: "tests run in the Go lab's order, each in its own process",
-    },
-    UnsupportedOptions {
-        names: &[
-            "--ensure-time",
-            "--force-run-in-process",
-            "--exclude-should-panic",
-            "--fail-fast",
-        ],
-        hint: "remove it; each test already prints how long it took",
-    },
-];
-
-/// Who started the test binary.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Caller {
-    /// A user, directly or through cargo, an editor or a script.
-    #[default]
-    User,
-    /// `make sim`, which passes [`OUTCOMES_OPTION`] and prints a summary of its own.
-    MakeSim,
-}
-
 #[derive(Debug, Default)]
 pub(super) struct Arguments {
-    pub(super) caller: Caller,
     pub(super) filters: Vec<String>,
     pub(super) help: bool,
     /// The value of [`OUTCOMES_OPTION`].
@@ -211,7 +146,6 @@ impl Arguments {
                 );
             }
             OUTCOMES_OPTION => {
-                self.caller = Caller::MakeSim;
                 self.outcomes_file = Some(take_value()?.into());
                 self.libtest.omits_failure_list = true;
                 self.libtest.aligns_results = true;
@@ -244,15 +178,17 @@ impl Arguments {
             }
             "--show-output" | "--test" => {}
             _ if GO_IGNORED_FLAGS.contains(&flag) || flag.starts_with("-Z") => {}
-            _ => match UNSUPPORTED_OPTIONS
-                .iter()
-                .find(|options| options.names.contains(&flag))
-            {
-                Some(options) => bail!("{flag} is not supported: {}", options.hint),
+            _ => match hint_for_unsupported_option(flag) {
+                Some(hint) => bail!("{flag} is not supported: {hint}"),
                 None => bail!("unknown option {flag}; see `cargo test -p PACKAGE -- --help`"),
             },
         }
         Ok(())
+    }
+
+    /// Returns whether `make sim` started the test binary. It prints a summary of its own.
+    pub(super) fn is_from_make_sim(&self) -> bool {
+        self.outcomes_file.is_some()
     }
 
     /// Returns the filters that match none of these test names.
@@ -279,6 +215,29 @@ impl Arguments {
         selected.retain(|name| !skipped.contains(name));
         selected
     }
+}
+
+/// Returns what to do instead, if `option` is one of libtest or `go test` that the harness rejects.
+fn hint_for_unsupported_option(option: &str) -> Option<&'static str> {
+    Some(match option {
+        "--bench" | "-bench" | "-benchtime" | "-benchmem" => {
+            "there are no benchmarks, but labrpc's test_benchmark prints its timing"
+        }
+        "-count" | "--count" | "-test.count" => "set LAB_RUNS to the number of runs",
+        "-parallel" => "set LAB_JOBS to the number of tests that run at once",
+        "-race" | "--race" => "safe Rust rejects data races at compile time",
+        "-timeout" | "--timeout" => "each test has a fixed time limit",
+        "-failfast" | "-short" | "-cover" | "-cpu" => "remove it",
+        "-list" => "use --list",
+        "--logfile" => "redirect the output instead: cargo test ... > file",
+        "--shuffle" | "--shuffle-seed" => {
+            "tests run in the Go lab's order, each in its own process"
+        }
+        "--ensure-time" | "--force-run-in-process" | "--exclude-should-panic" | "--fail-fast" => {
+            "remove it; each test already prints how long it took"
+        }
+        _ => return None,
+    })
 }
 
 /// Removes the options of `go test` and [`REPORT_TIME_OPTION`] from `args`. The value of `-run`

@@ -1,24 +1,17 @@
 //! Rejects a command that would run no test, because its success would mean nothing.
 
-use super::arguments::{Arguments, Caller};
+use super::arguments::Arguments;
 use super::cargo_command::CargoCommand;
-use super::selected_tests::Selection;
+use super::libtest::TestCase;
 use super::skipped;
 
 /// Returns an error message if neither this test binary nor another one of the same cargo command
 /// would run a test. `make sim` makes its own check.
-pub(super) fn find_error(arguments: &Arguments, selection: Selection<'_>) -> Option<String> {
-    if arguments.libtest.list || arguments.caller != Caller::User {
+pub(super) fn find_error(arguments: &Arguments, selected: &[TestCase]) -> Option<String> {
+    if arguments.libtest.list || arguments.is_from_make_sim() {
         return None;
     }
-    let simulated = &selection.names[selection.real_time_count..];
-    let lacks_simulator = |name: &&str| !sim::SUPPORTED && simulated.contains(name);
-    let is_executed = |name: &&str| {
-        let is_ignored = skipped::is_skipped(name) || lacks_simulator(name);
-        arguments.libtest.executes(is_ignored)
-    };
-    let selected = selection.selected;
-    if selected.iter().any(is_executed) {
+    if selected.iter().any(|case| arguments.libtest.executes(case)) {
         return None;
     }
     if let Some(cargo) = CargoCommand::from_parent_process()
@@ -32,18 +25,15 @@ pub(super) fn find_error(arguments: &Arguments, selection: Selection<'_>) -> Opt
             "The options or #[ignore] exclude every test. To list all tests, run:\n  \
              cargo test -p {package} -- --list"
         )
-    } else if let Some(reason) = selected
-        .iter()
-        .find_map(|name| skipped::reason_to_skip(name))
-    {
+    } else if let Some(reason) = skipped::find_reason(selected) {
         reason.to_string()
-    } else if selected.iter().any(lacks_simulator) {
+    } else if !sim::SUPPORTED && selected.iter().any(|case| case.is_simulated) {
         lab::SIMULATION_NEEDS_LINUX.to_string()
     } else {
         format!(
             "Each selected test has #[ignore]. To run one anyway:\n  \
              cargo test -p {package} {} -- --ignored",
-            selected[0]
+            selected[0].name
         )
     };
     Some(format!("error: no test ran\n{reason}"))
@@ -54,7 +44,7 @@ pub(super) fn find_error(arguments: &Arguments, selection: Selection<'_>) -> Opt
 fn is_left_to_another_binary(
     cargo: &CargoCommand,
     arguments: &Arguments,
-    selected: &[&str],
+    selected: &[TestCase],
 ) -> Option<bool> {
     let options = &arguments.libtest;
     let mut selection = arguments.filters.clone();

@@ -5,9 +5,9 @@
 use super::outcome::TestOutcome;
 use crate::environment::non_empty_var;
 use crate::terminal::{format_for_terminal, write_stdout};
+use parking_lot::Mutex;
 use std::io::IsTerminal;
 use std::process::ExitCode;
-use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 /// libtest's exit code if any test failed.
@@ -17,56 +17,12 @@ const ANSI_RED: u8 = 31;
 const ANSI_GREEN: u8 = 32;
 const ANSI_YELLOW: u8 = 33;
 
-/// The text that is shown for a failed test in the final list of failures.
-type FailureMessage = String;
-
-/// What running a [`TestCase`] showed.
-pub(super) struct FinishedCase {
-    /// `None` if the test passed.
-    pub(super) failure: Option<FailureMessage>,
-    pub(super) duration: Duration,
-}
-
-impl FinishedCase {
-    pub(super) fn new(outcome: &TestOutcome, duration: Duration) -> FinishedCase {
-        let failure = outcome.failure.as_ref();
-        FinishedCase {
-            failure: failure.map(|one| format_for_terminal(&one.message, std::io::stdout())),
-            duration,
-        }
-    }
-}
-
-/// A named test that is ready to run.
+/// A test that the command line selects.
 pub(super) struct TestCase {
     pub(super) name: &'static str,
+    pub(super) is_simulated: bool,
     /// Whether the test runs only with `--ignored` or `--include-ignored`.
     pub(super) is_ignored: bool,
-    run: Box<dyn FnOnce() -> FinishedCase + Send>,
-}
-
-impl TestCase {
-    pub(super) fn new(
-        name: &'static str,
-        run: impl FnOnce() -> FinishedCase + Send + 'static,
-    ) -> TestCase {
-        TestCase {
-            name,
-            is_ignored: false,
-            run: Box::new(run),
-        }
-    }
-
-    fn execute(self, runs_ignored: bool) -> TestCaseResult {
-        if self.is_ignored && !runs_ignored {
-            return TestCaseResult::Ignored;
-        }
-        let FinishedCase { failure, duration } = (self.run)();
-        match failure {
-            None => TestCaseResult::Passed(duration),
-            Some(message) => TestCaseResult::Failed(duration, message),
-        }
-    }
 }
 
 /// The value of the `--format` option.
@@ -103,40 +59,14 @@ pub(super) struct LibtestOptions {
 }
 
 impl LibtestOptions {
-    /// Returns whether [`run`] executes a case that the filters select.
-    pub(super) fn executes(&self, is_ignored: bool) -> bool {
-        let is_wanted = if is_ignored {
+    /// Returns whether [`run`] executes `case`.
+    pub(super) fn executes(&self, case: &TestCase) -> bool {
+        let is_wanted = if case.is_ignored {
             self.ignored || self.include_ignored
         } else {
             !self.ignored
         };
         is_wanted && !self.list
-    }
-}
-
-enum TestCaseResult {
-    Passed(Duration),
-    Ignored,
-    Failed(Duration, FailureMessage),
-}
-
-/// The test counts and failures that are printed at the end of a run.
-#[derive(Default)]
-struct RunSummary {
-    passed: usize,
-    ignored: usize,
-    filtered_out: usize,
-    /// The name and message of each failed test.
-    failures: Vec<(&'static str, FailureMessage)>,
-}
-
-impl RunSummary {
-    fn add(&mut self, name: &'static str, result: TestCaseResult) {
-        match result {
-            TestCaseResult::Passed(_) => self.passed += 1,
-            TestCaseResult::Ignored => self.ignored += 1,
-            TestCaseResult::Failed(_, message) => self.failures.push((name, message)),
-        }
     }
 }
 
@@ -149,22 +79,24 @@ pub(super) fn exit_code(has_failed: bool) -> ExitCode {
     }
 }
 
-/// Runs the `selected` cases on `workers` threads, or only prints their names if `--list` was
-/// given. Returns whether any of them failed.
+/// Calls `run_case` for the `selected` cases on `workers` threads, or only prints their names if
+/// `--list` was given. The binary has `total` tests. Returns the outcomes in the order in which the
+/// tests finished.
 pub(super) fn run(
     options: &LibtestOptions,
-    mut cases: Vec<TestCase>,
-    selected: &[&str],
+    selected: &[TestCase],
+    total: usize,
     workers: usize,
-) -> bool {
+    run_case: &(dyn Fn(&TestCase) -> TestOutcome + Sync),
+) -> Vec<TestOutcome> {
     let started = Instant::now();
-    let total = cases.len();
-    cases.retain(|case| selected.contains(&case.name) && (case.is_ignored || !options.ignored));
+    let mut cases = Vec::from_iter(selected);
+    cases.retain(|case| case.is_ignored || !options.ignored);
     if options.list {
-        for case in &cases {
+        for case in cases {
             print_listed_test(case, options.format);
         }
-        return false;
+        return Vec::new();
     }
 
     let color_by_default = std::io::stdout().is_terminal() && non_empty_var("NO_COLOR").is_none();
@@ -175,73 +107,47 @@ pub(super) fn run(
         uses_color: options.color.unwrap_or(color_by_default),
         name_width: longest_name.filter(|_| options.aligns_results).unwrap_or(0),
     };
-    let mut summary = RunSummary {
-        filtered_out: total - cases.len(),
-        ..RunSummary::default()
+    // With several workers, a name is printed with its result, so that no two tests share a line.
+    let is_name_first =
+        workers == 1 && (options.prints_name_first || options.format == OutputFormat::Json);
+    let queue = Mutex::new(cases.iter());
+    let take_case = || queue.lock().next();
+    let outcomes = Mutex::new(Vec::new());
+    let work = || {
+        while let Some(case) = take_case() {
+            if is_name_first {
+                printer.print_test_name(case.name);
+            }
+            let outcome = options.executes(case).then(|| run_case(case));
+            // The lock also keeps the other workers from printing their results.
+            let mut outcomes = outcomes.lock();
+            if !is_name_first {
+                printer.print_test_name(case.name);
+            }
+            printer.print_result(case.name, outcome.as_ref());
+            outcomes.extend(outcome);
+        }
     };
-    let runs_ignored = options.executes(true);
 
     printer.print_header(cases.len());
-    if workers == 1 {
-        let is_name_first = options.prints_name_first || options.format == OutputFormat::Json;
-        for case in cases {
-            let name = case.name;
-            if is_name_first {
-                printer.print_test_name(name);
-            }
-            let result = case.execute(runs_ignored);
-            if !is_name_first {
-                printer.print_test_name(name);
-            }
-            printer.print_result(name, &result);
-            summary.add(name, result);
+    std::thread::scope(|scope| {
+        for _ in 1..workers.min(cases.len()) {
+            scope.spawn(work);
         }
-    } else {
-        run_in_parallel(cases, workers, runs_ignored, &mut |name, result| {
-            // The name is printed with the result, so that the lines of different tests do not mix.
-            printer.print_test_name(name);
-            printer.print_result(name, &result);
-            summary.add(name, result);
-        });
-    }
+        work();
+    });
+    let outcomes = outcomes.into_inner();
     if !options.omits_failure_list {
-        printer.print_failures(&summary);
+        printer.print_failures(&outcomes);
     }
-    printer.print_totals(&summary, started.elapsed());
-    !summary.failures.is_empty()
+    printer.print_totals(&outcomes, cases.len(), total, started.elapsed());
+    outcomes
 }
 
-/// Runs the cases on `workers` threads, and calls `on_result` on the current thread for each one.
-fn run_in_parallel(
-    cases: Vec<TestCase>,
-    workers: usize,
-    runs_ignored: bool,
-    on_result: &mut dyn FnMut(&'static str, TestCaseResult),
-) {
-    let workers = workers.min(cases.len());
-    // None of the sends can fail, because the receivers outlive the senders.
-    let (case_sender, queue) = crossbeam_channel::unbounded();
-    for case in cases {
-        let _ = case_sender.send(case);
-    }
-    drop(case_sender);
-
-    let (result_sender, results) = channel();
-    std::thread::scope(|scope| {
-        for _ in 0..workers {
-            let queue = queue.clone();
-            let result_sender = result_sender.clone();
-            scope.spawn(move || {
-                for case in queue {
-                    let _ = result_sender.send((case.name, case.execute(runs_ignored)));
-                }
-            });
-        }
-        drop(result_sender);
-        for (name, result) in results {
-            on_result(name, result);
-        }
-    });
+/// Returns the text that is shown for a failed test in the final list of failures.
+fn failure_message(outcome: &TestOutcome) -> Option<String> {
+    let failure = outcome.failure.as_ref()?;
+    Some(format_for_terminal(&failure.message, std::io::stdout()))
 }
 
 /// Prints the progress and results of a run in one of libtest's formats.
@@ -276,18 +182,15 @@ impl ResultPrinter {
         }
     }
 
-    fn print_result(&self, name: &str, result: &TestCaseResult) {
-        let (word, symbol, color) = match result {
-            TestCaseResult::Passed(_) => ("ok", ".", ANSI_GREEN),
-            TestCaseResult::Failed(..) => ("FAILED", "F", ANSI_RED),
-            TestCaseResult::Ignored => ("ignored", "i", ANSI_YELLOW),
+    /// `outcome` is `None` if the test was ignored.
+    fn print_result(&self, name: &str, outcome: Option<&TestOutcome>) {
+        let (word, symbol, color) = match outcome {
+            Some(outcome) if outcome.has_failed() => ("FAILED", "F", ANSI_RED),
+            Some(_) => ("ok", ".", ANSI_GREEN),
+            None => ("ignored", "i", ANSI_YELLOW),
         };
-        let seconds = match result {
-            TestCaseResult::Passed(duration) | TestCaseResult::Failed(duration, _) => {
-                self.reports_time.then_some(duration.as_secs_f64())
-            }
-            TestCaseResult::Ignored => None,
-        };
+        let timed = outcome.filter(|_| self.reports_time);
+        let seconds = timed.map(|outcome| outcome.duration.as_secs_f64());
         match self.format {
             OutputFormat::Pretty => {
                 let time = seconds.map_or(String::new(), |seconds| format!(" <{seconds:.3}s>"));
@@ -300,7 +203,7 @@ impl ResultPrinter {
                 if let Some(seconds) = seconds {
                     fields += &format!(r#", "exec_time": {seconds}"#);
                 }
-                if let TestCaseResult::Failed(_, message) = result {
+                if let Some(message) = outcome.and_then(failure_message) {
                     let stdout = format!("Error: \"{message}\"\n");
                     // Serializing a string cannot fail.
                     let stdout = serde_json::to_string(&stdout).unwrap_or_default();
@@ -311,29 +214,32 @@ impl ResultPrinter {
         }
     }
 
-    fn print_failures(&self, summary: &RunSummary) {
-        if summary.failures.is_empty() || self.format == OutputFormat::Json {
-            return;
+    fn print_failures(&self, outcomes: &[TestOutcome]) {
+        let mut messages = String::new();
+        let mut names = String::new();
+        for outcome in outcomes {
+            if let Some(message) = failure_message(outcome) {
+                messages += &format!("---- {} ----\n{message}\n\n", outcome.test);
+                names += &format!("    {}\n", outcome.test);
+            }
         }
-        let mut text = "\nfailures:\n\n".to_string();
-        for (name, message) in &summary.failures {
-            text += &format!("---- {name} ----\n{message}\n\n");
+        if !names.is_empty() && self.format != OutputFormat::Json {
+            print_text(&format!("\nfailures:\n\n{messages}\nfailures:\n{names}"));
         }
-        text += "\nfailures:\n";
-        for (name, _) in &summary.failures {
-            text += &format!("    {name}\n");
-        }
-        print_text(&text);
     }
 
-    fn print_totals(&self, summary: &RunSummary, elapsed: Duration) {
-        let RunSummary {
-            passed,
-            ignored,
-            filtered_out,
-            ..
-        } = summary;
-        let failed = summary.failures.len();
+    /// Prints the last line of a run that selected `count` of the binary's `total` tests.
+    fn print_totals(
+        &self,
+        outcomes: &[TestOutcome],
+        count: usize,
+        total: usize,
+        elapsed: Duration,
+    ) {
+        let failed = outcomes.iter().filter(|test| test.has_failed()).count();
+        let passed = outcomes.len() - failed;
+        let ignored = count - outcomes.len();
+        let filtered_out = total - count;
         let seconds = elapsed.as_secs_f64();
         let (word, color) = if failed == 0 {
             ("ok", ANSI_GREEN)

@@ -20,7 +20,7 @@ pub fn skip_tests(suffix: &'static str, reason: &'static str) {
     SKIPPED.get_or_init(|| SkippedTests { suffix, reason });
 }
 
-pub(super) fn reason_to_skip(test: &str) -> Option<&'static str> {
+fn reason_to_skip(test: &str) -> Option<&'static str> {
     let skipped = SKIPPED.get()?;
     test.ends_with(skipped.suffix).then_some(skipped.reason)
 }
@@ -29,14 +29,7 @@ pub(super) fn is_skipped(test: &str) -> bool {
     reason_to_skip(test).is_some() || registry::is_ignored(test)
 }
 
-pub(super) fn mark_ignored(cases: &mut [TestCase]) {
-    for case in cases {
-        case.is_ignored |= is_skipped(case.name);
-    }
-}
-
-pub(super) fn print_reason(selected: &[&str]) {
-    if let Some(reason) = selected.iter().find_map(|test| reason_to_skip(test)) {
-        eprintln!("note: {reason}");
-    }
+/// Returns the reason why the first of these tests that does not apply is skipped.
+pub(super) fn find_reason(cases: &[TestCase]) -> Option<&'static str> {
+    cases.iter().find_map(|case| reason_to_skip(case.name))
 }
