@@ -8,27 +8,20 @@ use std::path::{Path, PathBuf};
 /// The results of one cargo command, in the order in which cargo reported them.
 #[derive(Debug, Default)]
 pub struct CargoMessages {
-    artifacts: Vec<Artifact>,
+    executables: Vec<Executable>,
     errors: Vec<CompilerError>,
     diagnostics: Vec<String>,
     other_output: String,
 }
 
-/// A target that cargo built or found to be up to date.
+/// An executable that cargo built or found to be up to date.
 #[derive(Debug)]
-struct Artifact {
+pub struct Executable {
     target: String,
-    manifest: PathBuf,
-    executable: Option<PathBuf>,
-}
-
-/// An executable that cargo built.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Executable<'a> {
     /// The absolute path of the executable.
-    pub path: &'a Path,
+    pub path: PathBuf,
     /// The folder that contains its package's `Cargo.toml`.
-    pub package_dir: &'a Path,
+    pub package_dir: PathBuf,
 }
 
 /// An error from the compiler.
@@ -58,7 +51,7 @@ impl CargoMessages {
                 messages.diagnostics.push(rendered.to_string());
             }
             if message["reason"] == "compiler-artifact" {
-                messages.artifacts.push(Artifact::from_json(&message));
+                messages.executables.extend(Executable::from_json(&message));
             } else if message["message"]["level"] == "error" {
                 let error = CompilerError::from_json(&message["message"]);
                 messages.errors.push(error);
@@ -68,22 +61,14 @@ impl CargoMessages {
     }
 
     /// Returns the executables of the targets named `target`. Each package has at most one.
-    pub fn executables(&self, target: &str) -> Vec<Executable<'_>> {
-        let mut executables = Vec::new();
-        for artifact in &self.artifacts {
-            if artifact.target == target
-                && let Some(path) = &artifact.executable
-                && let Some(package_dir) = artifact.manifest.parent()
-            {
-                executables.push(Executable { path, package_dir });
-            }
-        }
-        executables
+    pub fn executables(&self, target: &str) -> Vec<&Executable> {
+        let executables = self.executables.iter();
+        executables.filter(|built| built.target == target).collect()
     }
 
     /// Returns the path of the last executable whose target is named `target`.
     pub fn executable_path(&self, target: &str) -> Option<PathBuf> {
-        Some(self.executables(target).last()?.path.to_path_buf())
+        Some(self.executables(target).last()?.path.clone())
     }
 
     /// Returns the compiler's errors. There are none with `json-render-diagnostics`, because cargo
@@ -104,13 +89,15 @@ impl CargoMessages {
     }
 }
 
-impl Artifact {
-    fn from_json(message: &Value) -> Artifact {
-        Artifact {
-            target: text(&message["target"]["name"]),
-            manifest: text(&message["manifest_path"]).into(),
-            executable: message["executable"].as_str().map(PathBuf::from),
-        }
+impl Executable {
+    /// Returns `None` if the artifact is not an executable.
+    fn from_json(artifact: &Value) -> Option<Executable> {
+        let manifest = Path::new(artifact["manifest_path"].as_str()?);
+        Some(Executable {
+            target: text(&artifact["target"]["name"]),
+            path: artifact["executable"].as_str()?.into(),
+            package_dir: manifest.parent()?.to_path_buf(),
+        })
     }
 }
 
@@ -164,11 +151,9 @@ mod tests {
         }
 
         let messages = CargoMessages::parse(&stdout);
-        let first = Executable {
-            path: Path::new("/a \"b\"\\/debug/deps/one"),
-            package_dir: Path::new("/lab/raft"),
-        };
-        assert_eq!(messages.executables("test_test")[0], first);
+        let first = messages.executables("test_test")[0];
+        assert_eq!(first.path, Path::new("/a \"b\"\\/debug/deps/one"));
+        assert_eq!(first.package_dir, Path::new("/lab/raft"));
         let last = messages.executable_path("test_test").unwrap();
         assert!(last.ends_with("two"));
         assert_eq!(messages.executable_path("raft"), None);

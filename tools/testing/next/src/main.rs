@@ -48,7 +48,7 @@ fn main() -> ExitCode {
 fn run() -> Result<ExitCode> {
     let mut arguments = std::env::args().skip(1);
     let selection = LabPart::from_lab_variable(&arguments.next().unwrap_or_default())?;
-    let builder = Builder::new(lab::workspace_root()?);
+    let mut builder = Builder::new(lab::workspace_root()?);
     match arguments.next().as_deref() {
         None => {
             let screen = Screen { is_watching: false };
@@ -66,7 +66,10 @@ fn run() -> Result<ExitCode> {
             let tracker = FailureTracker::new(&runner, "sim", selection);
             all_tests::simulate(&builder, selection, Some(&tracker))
         }
-        Some("--all-races") => all_tests::simulate(&builder.with_races(), selection, None),
+        Some("--all-races") => {
+            builder.has_races = true;
+            all_tests::simulate(&builder, selection, None)
+        }
         Some(_) => bail!(USAGE),
     }
 }

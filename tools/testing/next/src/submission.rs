@@ -31,7 +31,7 @@ pub fn warnings(builder: &Builder, lab: Lab) -> Warnings {
 
 fn find_warnings(builder: &Builder, lab: Lab) -> Result<Warnings> {
     let cache = std::env::current_exe()?.with_file_name("next-handout");
-    let Some(changed) = handout::changed_files(builder.workspace(), &cache)? else {
+    let Some(changed) = handout::changed_files(&builder.workspace, &cache)? else {
         return check_rules(builder, lab);
     };
     let is_submitted = |path: &PathBuf| {
@@ -65,7 +65,7 @@ fn describe_changes_to_given_files(paths: &[PathBuf]) -> String {
 fn check_rules(builder: &Builder, lab: Lab) -> Result<Warnings> {
     let output = Command::new(builder.build_tool_once("handin")?)
         .args(["--check", lab.number()])
-        .current_dir(builder.workspace())
+        .current_dir(&builder.workspace)
         .output()
         .context("cannot start handin")?;
     if output.status.success() {
