@@ -58,9 +58,10 @@ fn register(arguments: TokenStream, function: TokenStream) -> Result<String, &'s
     let name = name.trim_start_matches("r#");
     let is_ignored = has_attribute(modifiers, "ignore");
     let mut code = format!(
-        "::harness::registry::submit!(::harness::registry::RegisteredTest::new(
-            ({name:?}, {body}), module_path!(), line!(), {is_simulated}, {is_ignored}
-        ));"
+        "::harness::registry::submit!(::harness::registry::RegisteredTest {{
+            test: ({name:?}, {body}), module: module_path!(), line: line!(),
+            is_simulated: {is_simulated}, is_ignored: {is_ignored}
+        }});"
     );
     // A test's name has no module path, so two tests must not have the same name.
     code += &reserve_name(&format!("rename_one_test_called_{name}"));

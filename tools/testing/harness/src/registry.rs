@@ -7,33 +7,19 @@ pub use inventory::submit;
 
 /// A function with the attribute.
 pub struct RegisteredTest {
-    test: Test,
-    module: &'static str,
-    line: u32,
-    is_simulated: bool,
-    is_ignored: bool,
+    /// Its name and its body.
+    pub test: Test,
+    /// The path of its module.
+    pub module: &'static str,
+    /// The line on which it is defined.
+    pub line: u32,
+    /// Whether it has `#[test(simulated)]`.
+    pub is_simulated: bool,
+    /// Whether it has `#[ignore]`.
+    pub is_ignored: bool,
 }
 
 inventory::collect!(RegisteredTest);
-
-impl RegisteredTest {
-    /// Describes the test at this `line` of `module`.
-    pub const fn new(
-        test: Test,
-        module: &'static str,
-        line: u32,
-        is_simulated: bool,
-        is_ignored: bool,
-    ) -> RegisteredTest {
-        RegisteredTest {
-            test,
-            module,
-            line,
-            is_simulated,
-            is_ignored,
-        }
-    }
-}
 
 /// Panics if a test has returned an error.
 #[track_caller]

@@ -6,7 +6,6 @@ mod blocked;
 mod findings;
 mod guards;
 mod live_threads;
-mod operation_trace;
 mod pending_rpc;
 mod snapshot;
 mod storm;

@@ -16,9 +16,8 @@ const THREAD_SAMPLE_INTERVAL: Duration = Duration::from_millis(5);
 /// the process exits instead.
 pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> Option<String> {
     sim::os::request_precise_timers();
-    let wants_report = request.wants_report();
     // The grader writes no report, but its feedback has the same explanation as a student's run.
-    if wants_report || request.is_untrusted() {
+    if request.wants_report() || request.is_untrusted() {
         record::enable();
         record::record_rpcs();
         record::check_decoded_types(Some(service_observer::observe_in_real_time));
@@ -26,11 +25,7 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     } else {
         record::check_decoded_types(None);
     }
-    logger::install(logger::LoggerOptions {
-        is_simulated: false,
-        records_lines: wants_report,
-        traces_lines: false,
-    });
+    logger::install(request);
     let baseline = BaselineThreads::capture();
     if let Some(max_threads) = max_pool_threads() {
         rpc_hooks::record_thread_allowance(max_threads);

@@ -4,7 +4,6 @@ use super::backtraces::SourceLine;
 use super::source_files;
 use super::wait_reason::WaitReason;
 use std::fmt;
-use std::panic::Location;
 use std::path::Path;
 
 /// The maximum number of callers that are displayed for a thread.
@@ -26,30 +25,14 @@ pub(super) struct ThreadStatus {
     pub(super) callers: Vec<SourceLine>,
 }
 
-/// The location of the call to `labrpc::go` that started a task.
-#[derive(Clone, Copy)]
-struct SpawnSite<'a> {
-    file: &'a Path,
-    line: u32,
-}
+/// The file and line of the call to `labrpc::go` that started a task.
+type SpawnSite<'a> = (&'a str, u32);
 
 impl ThreadStatus {
     /// Summarizes a backtrace, or returns `None` if it has no frames in the lab's code.
     ///
     /// `spawn_site` is the call to `labrpc::go` that started the thread's task, if it is known.
     pub(super) fn from_frames(
-        frames: &[sim::Frame],
-        spawn_site: Option<&'static Location<'static>>,
-    ) -> Option<ThreadStatus> {
-        let spawn_site = spawn_site.map(|site| SpawnSite {
-            file: Path::new(site.file()),
-            line: site.line(),
-        });
-        ThreadStatus::from_frames_and_site(frames, spawn_site)
-    }
-
-    /// Like [`from_frames`](Self::from_frames), but needs no [`Location`], which tests cannot make.
-    fn from_frames_and_site(
         frames: &[sim::Frame],
         spawn_site: Option<SpawnSite<'_>>,
     ) -> Option<ThreadStatus> {
@@ -126,10 +109,11 @@ impl ThreadStatus {
 /// compiler merges two closures with identical code and keeps only one location.
 ///
 /// The frame should be in the closure that was passed to `labrpc::go`, so it should be in the same
-/// file as `site` and not above it.
-fn is_frame_of_merged_closure(outermost: &SourceLine, site: SpawnSite<'_>) -> bool {
-    let site_file = source_files::relative_to_workspace(site.file).unwrap_or(site.file);
-    let follows_call = Path::new(&outermost.file) == site_file && outermost.line >= site.line;
+/// file as that call and not above it.
+fn is_frame_of_merged_closure(outermost: &SourceLine, (file, line): SpawnSite<'_>) -> bool {
+    let file = Path::new(file);
+    let site_file = source_files::relative_to_workspace(file).unwrap_or(file);
+    let follows_call = Path::new(&outermost.file) == site_file && outermost.line >= line;
     outermost.function.is_empty() && !follows_call
 }
 
@@ -171,15 +155,8 @@ mod tests {
         }
     }
 
-    fn spawned_at(file: &str, line: u32) -> Option<SpawnSite<'_>> {
-        Some(SpawnSite {
-            file: Path::new(file),
-            line,
-        })
-    }
-
     fn format_status(frames: &[sim::Frame], spawn_site: Option<SpawnSite<'_>>) -> String {
-        ThreadStatus::from_frames_and_site(frames, spawn_site)
+        ThreadStatus::from_frames(frames, spawn_site)
             .unwrap()
             .to_string()
     }
@@ -234,9 +211,9 @@ mod tests {
         ];
         let without_closure = "runs at kvraft/src/server.rs:99 kvraft::server::KVServer::apply";
         let with_closure = format!("{without_closure}, called from kvraft/src/server.rs:517");
-        let in_other_file = spawned_at("/lab/raft/src/raft.rs", 44);
-        let after_closure = spawned_at("kvraft/src/server.rs", 600);
-        let before_closure = spawned_at("kvraft/src/server.rs", 515);
+        let in_other_file = Some(("/lab/raft/src/raft.rs", 44));
+        let after_closure = Some(("kvraft/src/server.rs", 600));
+        let before_closure = Some(("kvraft/src/server.rs", 515));
 
         assert_eq!(format_status(&frames, in_other_file), without_closure);
         assert_eq!(format_status(&frames, after_closure), without_closure);

@@ -1,12 +1,13 @@
 //! The evidence in the warning about a stuck call.
 
 use super::live_threads::LiveThreads;
-use super::operation_trace::format_trace;
 use super::pending_rpc::format_pending_rpcs;
 use super::storm::Storm;
 use super::thread_dump::ThreadDump;
 use super::{MIN_STUCK_TIME, list_threads, oldest_clerk_call};
 use crate::child::{ipc, thread_list};
+use record::Focus;
+use report::{Analysis, Recording};
 use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -94,4 +95,17 @@ pub(in crate::child) fn print_requests(print: impl FnOnce(&str) -> bool) {
     {
         SHOWN_TRACE.get_or_init(|| outline(&trace));
     }
+}
+
+/// Returns the trace of the operation with this ID, unless the recording cannot give one yet.
+fn format_trace(operation: u64) -> Option<String> {
+    record::with_copy_of_rpcs(|| {
+        let recording = Recording::capture(record::elapsed(), Some(Focus::Operation(operation)));
+        let analysis = Analysis::new(&recording);
+        let mut history = report::event_history_of_diagnosed(&analysis, false);
+        history.hide_events();
+        let text = report::format_event_history(&analysis, &history, None);
+        let text = text.trim_matches('\n');
+        (!text.is_empty()).then(|| text.to_string())
+    })
 }
