@@ -30,12 +30,7 @@ fn failure_shows_source_lines_in_the_output_and_the_html_report() {
     let line_number = support::line_of("panic!(\"expected one leader, got none\");");
     let frame = format!("  at tools/testing/harness/tests/sample/main.rs:{line_number} in panics");
 
-    let lab_sim_values: &[&str] = if harness::CAN_SIMULATE {
-        &["0", "1"]
-    } else {
-        &["0"]
-    };
-    for lab_sim in lab_sim_values {
+    for lab_sim in support::LAB_SIM_VALUES {
         let binary = SampleBinaryCopy::create();
         let output = binary.run("panics", &[("LAB_SIM", lab_sim)]);
         output.assert_failed_with(&[]);
@@ -177,10 +172,8 @@ fn ctrl_c_during_the_analysis_prints_the_failure_and_its_seed() {
 #[test]
 fn a_run_warns_about_leaked_threads_once() {
     let tests = ["leaves_a_go_statement", "leaves_a_thread_without_a_name"];
-    for is_simulated in [false, harness::CAN_SIMULATE] {
-        let mut command = sample_command(&tests);
-        command.env("LAB_SIM", u8::from(is_simulated).to_string());
-        let output = capture_output(&mut command);
+    for lab_sim in support::LAB_SIM_VALUES {
+        let output = capture_output(sample_command(&tests).env("LAB_SIM", lab_sim));
         output.assert_passed_with(&["2 passed"]);
         let warning_count = output.text.matches("warning: 1 thread is left").count();
         assert_eq!(warning_count, 1, "{}", output.text);
@@ -348,9 +341,9 @@ fn standard_output_has_only_json_in_that_format() {
         "--format=json",
         "--report-time",
     ];
-    for is_simulated in [false, harness::CAN_SIMULATE] {
+    for lab_sim in support::LAB_SIM_VALUES {
         let mut command = sample_command(&args);
-        command.env("LAB_SIM", u8::from(is_simulated).to_string());
+        command.env("LAB_SIM", lab_sim);
         let output = command.output().unwrap();
         let mut results = Vec::new();
         for line in String::from_utf8(output.stdout).unwrap().lines() {

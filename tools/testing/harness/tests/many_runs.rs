@@ -33,12 +33,7 @@ fn tests_overlap_but_print_as_if_they_ran_in_turn() {
 #[test]
 fn long_output_is_shortened_only_beside_other_tests() {
     let binary = SampleBinaryCopy::create();
-    let clocks: &[&str] = if harness::CAN_SIMULATE {
-        &["0", "1"]
-    } else {
-        &["0"]
-    };
-    for is_simulated in clocks {
+    for is_simulated in support::LAB_SIM_VALUES {
         for (jobs, is_shortened) in [("1", false), ("2", true)] {
             let env = [("LAB_JOBS", jobs), ("LAB_SIM", is_simulated)];
             let output = run(&binary, &["prints_megabytes", "dies_not"], &env);

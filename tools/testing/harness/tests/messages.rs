@@ -6,10 +6,9 @@
 
 mod support;
 
-use harness::{LeakPolicy, SimulatedRun, TestRun, TrustLevel};
+use harness::TestRun;
 use std::path::Path;
-use std::time::Duration;
-use support::{RunOutput, SampleBinaryCopy, line_of, run_sample, sample_command};
+use support::{RunOutput, SampleBinaryCopy, line_of, run_sample};
 
 const SAMPLE_FILE: &str = "tools/testing/harness/tests/sample/main.rs";
 
@@ -235,17 +234,8 @@ fn report_and_grader_get_the_rule_that_the_terminal_leaves_out() {
     assert_eq!(kept.join("\n"), in_terminal);
 
     let graded_run = TestRun {
-        launch: sample_command(&[]).into(),
-        test,
-        limit: Duration::from_secs(600),
-        trust: TrustLevel::Foreign,
-        workspace: None,
-        simulation: Some(SimulatedRun {
-            seed: support::DEFAULT_SEED,
-            ..SimulatedRun::default()
-        }),
-        left_threads: LeakPolicy::Ignore,
-        grading: None,
+        simulation: Some(support::simulation_with_seed(support::DEFAULT_SEED)),
+        ..support::graded_run_of_sample(test)
     };
     let failure = harness::run_test(graded_run, &mut |_| {})
         .result

@@ -8,45 +8,15 @@
 
 mod support;
 
-use harness::{
-    GradingOptions, LeakPolicy, SimulatedRun, TestFailure, TestPass, TestRun, TrustLevel, run_test,
-};
+use harness::{GradingOptions, LeakPolicy, SimulatedRun, TestFailure, TestPass, TestRun, run_test};
 use std::process::Command;
 use std::time::{Duration, Instant};
-use support::sample_command;
+use support::{
+    HANG_TIME, graded_run_of_command, graded_run_of_sample, sample_command, simulation_with_seed,
+};
 
 /// A shell command that writes a lot of text, but little enough to fit in a pipe or socket buffer.
 const WRITE_50_KB_SCRIPT: &str = "{ head -c 50000 /dev/zero | tr '\\0' x; }";
-
-/// Far more time than a slow machine needs, but less than the ten minutes for which the hanging
-/// samples sleep. The slowest sample spins for two CPU seconds, which can take a minute.
-const HANG_TIME: Duration = Duration::from_secs(500);
-
-/// Returns the settings with which the grader would run a sample test.
-fn graded_run_of_sample(test: &str) -> TestRun<'_> {
-    graded_run_of_command(sample_command(&[]), test)
-}
-
-/// Returns the settings with which the grader would run a test in the binary that `command` starts.
-fn graded_run_of_command(command: Command, test: &str) -> TestRun<'_> {
-    TestRun {
-        launch: command.into(),
-        test,
-        limit: HANG_TIME,
-        trust: TrustLevel::Foreign,
-        workspace: None,
-        simulation: None,
-        left_threads: LeakPolicy::for_test(test, false),
-        grading: None,
-    }
-}
-
-fn simulation_with_seed(seed: u64) -> SimulatedRun {
-    SimulatedRun {
-        seed,
-        ..SimulatedRun::default()
-    }
-}
 
 /// Runs a test, and returns its result and its output.
 fn run_and_capture(run: TestRun<'_>) -> (Result<TestPass, TestFailure>, String) {

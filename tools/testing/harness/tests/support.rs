@@ -2,10 +2,12 @@
 
 #![allow(dead_code, reason = "each test binary uses only some of the helpers")]
 
+use harness::{LeakPolicy, SimulatedRun, TestRun, TrustLevel};
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Mutex;
+use std::time::Duration;
 use tempfile::TempDir;
 
 /// The names and values of environment variables.
@@ -16,6 +18,13 @@ pub const SAMPLE_BINARY: &str = env!("CARGO_BIN_EXE_sample-tests");
 
 /// The seed of each simulation whose test does not set `LAB_SEED`.
 pub const DEFAULT_SEED: u64 = 7;
+
+/// The values of `LAB_SIM` that work on this system.
+pub const LAB_SIM_VALUES: &[&str] = if harness::CAN_SIMULATE {
+    &["0", "1"]
+} else {
+    &["0"]
+};
 
 const REAL_TIME_ENV: &EnvVars<'_> = &[];
 const SIMULATED_ENV: &EnvVars<'_> = &[("LAB_SIM", "1")];
@@ -191,6 +200,36 @@ pub fn isolated_command(program: impl AsRef<Path>) -> Command {
         command.env_remove(variable.name);
     }
     command
+}
+
+/// Far more time than a slow machine needs, but less than the ten minutes for which the hanging
+/// samples sleep. The slowest sample spins for two CPU seconds, which can take a minute.
+pub const HANG_TIME: Duration = Duration::from_secs(500);
+
+/// Returns the settings with which the grader would run a sample test.
+pub fn graded_run_of_sample(test: &str) -> TestRun<'_> {
+    graded_run_of_command(sample_command(&[]), test)
+}
+
+/// Returns the settings with which the grader would run a test in the binary that `command` starts.
+pub fn graded_run_of_command(command: Command, test: &str) -> TestRun<'_> {
+    TestRun {
+        launch: command.into(),
+        test,
+        limit: HANG_TIME,
+        trust: TrustLevel::Foreign,
+        workspace: None,
+        simulation: None,
+        left_threads: LeakPolicy::for_test(test, false),
+        grading: None,
+    }
+}
+
+pub fn simulation_with_seed(seed: u64) -> SimulatedRun {
+    SimulatedRun {
+        seed,
+        ..SimulatedRun::default()
+    }
 }
 
 /// Returns the number of the last line of the samples' source that is `statement`.

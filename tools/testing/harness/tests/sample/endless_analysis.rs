@@ -1,8 +1,8 @@
 //! A hang whose analysis never finishes, because decoding one of its requests spins.
 
-use super::LONG_WAIT;
+use super::{LONG_WAIT, add_server, connect_endpoint};
 use harness::record::{self, OpKind, Sender};
-use labrpc::{Network, Server, Service};
+use labrpc::{Network, Service};
 use serde::{Deserialize, Deserializer, Serialize};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,15 +33,12 @@ fn handle((): &(), _: &Args, _: &mut u64) {
 
 pub fn has_an_endless_analysis() {
     let net = Network::new();
-    let mut server = Server::new();
-    server.add_service(Service::new("Sample").method("Get", &Arc::new(()), handle));
-    net.add_server(0, server);
+    let service = Service::new("Sample").method("Get", &Arc::new(()), handle);
+    add_server(&net, 0, service);
     record::set_server_count(1);
     record::server_started(0);
     record::with_rpcs(|rpcs, _| rpcs.register_endpoint("end", Sender::client("client 1")));
-    let end = net.make_end("end");
-    net.connect("end", 0);
-    net.enable("end", true);
+    let end = connect_endpoint(&net, "end", 0);
     let _operation = harness::begin_operation("client 1", OpKind::Get("x".to_string()));
     end.call("Sample.Get", &Args(1), &mut 0_u64);
 }

@@ -14,32 +14,21 @@ mod recursion;
 mod slow;
 
 use crossbeam_channel::{Sender, bounded};
-use endless_analysis::has_an_endless_analysis;
-use executed_code::{
-    fails_late_and_replays_slowly, panics_after_a_wakeup, panics_later_in_each_run,
-};
-use final_checks::{final_check_aborts, final_check_fails, final_check_hangs, final_check_panics};
-use final_passes::{
-    deadlocks_after_its_pass, exits_after_its_pass, exits_in_its_second_phase,
-    has_a_leftover_in_its_second_phase, overflows_after_its_pass, panics_in_its_second_phase,
-};
+use endless_analysis::*;
+use executed_code::*;
+use final_checks::*;
+use final_passes::*;
 use harness::record::{self, Counterexample, OpKind};
 use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
-use lock_cycles::{blocks_a_clerk, blocks_get_state, survives_a_lock_cycle};
-use many_runs::{
-    never_checks_its_rule, panics_in_a_slow_kill, partner_signals, partner_waits, prints_megabytes,
-    warns_with_some_seeds,
-};
-use out_of_scope::{has_a_named_server, has_an_undeclared_server, has_two_groups};
+use lock_cycles::*;
+use many_runs::*;
+use out_of_scope::*;
 use parking_lot::Mutex;
-use recursion::{
-    overflows_while_recording, recurses_deeply, recurses_deeply_outside_a_client,
-    reserves_much_memory, uses_much_memory,
-};
+use recursion::*;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use slow::{is_stuck_for_a_while, reports_slowly, waits_for_a_stuck_handler, warns_slowly};
+use slow::*;
 use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::fs::File;
@@ -317,17 +306,14 @@ impl LockingServer {
 
 /// Starts servers 0 and 1, and returns each one with an endpoint that is connected to it.
 fn start_locking_servers(net: &Network) -> [(Arc<LockingServer>, ClientEnd); 2] {
+    record::set_server_count(2);
+    (0..2).for_each(record::server_started);
     [0, 1].map(|number| {
         let locked = Arc::new(LockingServer(Mutex::new(0)));
-        add_server(
-            net,
-            number,
-            Service::new("Sample").method("Touch", &locked, LockingServer::touch),
-        );
-        (
-            locked,
-            connect_endpoint(net, &format!("to {number}"), number),
-        )
+        let service = Service::new("Sample").method("Touch", &locked, LockingServer::touch);
+        add_server(net, number, service);
+        let end = connect_endpoint(net, &format!("to {number}"), number);
+        (locked, end)
     })
 }
 
@@ -349,8 +335,6 @@ fn connect_endpoint(net: &Network, name: &str, to: usize) -> ClientEnd {
 fn holds_a_lock_across_an_rpc() {
     let net = Network::new();
     let [(first, to_first), (second, to_second)] = start_locking_servers(&net);
-    record::set_server_count(2);
-    (0..2).for_each(record::server_started);
     record::register_server_endpoint("to 0", 1);
     record::register_server_endpoint("to 1", 0);
     let servers = [first.clone(), second.clone()];
@@ -371,8 +355,6 @@ fn holds_a_lock_across_an_rpc() {
 fn sends_with_the_lock_held() {
     let net = Network::new();
     let [(server, end), _] = start_locking_servers(&net);
-    record::set_server_count(2);
-    (0..2).for_each(record::server_started);
     let (apply_ch, applied) = bounded::<u64>(0);
     let (locked_sender, locked) = bounded::<()>(0);
     labrpc::go("server 0: applier", move || {
@@ -397,15 +379,9 @@ fn exchanges_messages() {
     record::register_client_endpoint("client to 0", "client 7");
     record::register_server_endpoint("0 to 1", 0);
     for (number, next_server) in [Some(other), None].into_iter().enumerate() {
-        add_server(
-            &net,
-            number,
-            Service::new("Sample").method(
-                "Get",
-                &Arc::new(ForwardingServer(next_server)),
-                ForwardingServer::get,
-            ),
-        );
+        let server = Arc::new(ForwardingServer(next_server));
+        let service = Service::new("Sample").method("Get", &server, ForwardingServer::get);
+        add_server(&net, number, service);
         record::server_started(number);
     }
     let call_get = move |attempt: u64, reply: &mut GetReply| {

@@ -42,8 +42,6 @@ pub fn warns_slowly() {
 fn with_stuck_handler(meanwhile: fn()) {
     let net = Network::new();
     let [(server, end), _] = super::start_locking_servers(&net);
-    record::set_server_count(2);
-    (0..2).for_each(record::server_started);
     record::register_server_endpoint("to 0", 1);
     // No thread holds the lock, so the wait has no diagnosis.
     std::mem::forget(server.0.lock());
