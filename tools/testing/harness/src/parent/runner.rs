@@ -321,8 +321,7 @@ pub(super) fn run_child(
         finished.is_simulator_limit = results.has_suspended_threads;
         return finished;
     };
-    results.cpu_time.get_or_insert(started.elapsed());
-    build_finished_test(result, result_offset, results, &request)
+    build_finished_test(result, result_offset, results, &request, started.elapsed())
 }
 
 /// Supervises a child until it exits, runs out of time, memory or budget, or is canceled or
@@ -392,6 +391,7 @@ fn build_finished_test(
     result_offset: usize,
     results: ChildResults,
     request: &RunRequest,
+    real_time: Duration,
 ) -> FinishedTest {
     let result = match result {
         ReportedResult::Passed(line) => {
@@ -430,6 +430,6 @@ fn build_finished_test(
         leak_warning: results.leak_warning,
         unchecked_rule: results.unchecked_rule,
         is_inconclusive: results.is_inconclusive,
-        cpu_time: results.cpu_time.unwrap_or_default(),
+        cpu_time: results.cpu_time.unwrap_or(real_time),
     }
 }
