@@ -83,7 +83,7 @@ fn checked_values(rpc: &RaftRpc) -> [(&'static str, Option<u64>); 7] {
         ),
         ("term", rpc.term),
         ("index", rpc.index),
-        ("index's term", rpc.index_term.rank()),
+        ("index's term", rpc.index_term),
         ("commit", rpc.commit.filter(|_| is_append)),
         (
             "last entry's term",
@@ -249,7 +249,7 @@ fn optional_pair_is_read_in_a_run_with_only_one_entry() {
         });
         let heartbeat = &read.rpcs[1];
         assert_eq!(
-            (heartbeat.index, heartbeat.index_term.rank()),
+            (heartbeat.index, heartbeat.index_term),
             (Some(1), Some(term))
         );
     }
@@ -349,7 +349,7 @@ fn a_request_counts_as_converted_unless_each_field_has_the_number_that_was_read(
     }
     for rpc in [read(0_i64), read(Some(0_u64))] {
         assert_eq!(
-            (rpc.index_term.as_sent(), rpc.is_converted),
+            (rpc.index_term_as_sent(), rpc.is_converted),
             (Some(0), false)
         );
     }
@@ -359,7 +359,7 @@ fn a_request_counts_as_converted_unless_each_field_has_the_number_that_was_read(
         read(u64::MAX),
         read(None::<u64>),
     ] {
-        assert_eq!((rpc.index_term.as_sent(), rpc.is_converted), (None, true));
+        assert_eq!((rpc.index_term_as_sent(), rpc.is_converted), (None, true));
     }
 }
 
@@ -605,7 +605,7 @@ fn candidates_number_is_not_taken_for_its_last_term() {
         };
         encode("Raft.RequestVote", &args, &true)
     });
-    assert_eq!(read.rpcs[2].index_term.rank(), None);
+    assert_eq!(read.rpcs[2].index_term, None);
 }
 
 #[test]
@@ -711,7 +711,7 @@ where
     let args = AppendArgs {
         term: rpc.term.unwrap(),
         prev_log_index: rpc.index.unwrap(),
-        prev_log_term: rpc.index_term.rank().unwrap(),
+        prev_log_term: rpc.index_term.unwrap(),
         entries: vec![(rpc.term.unwrap(), command.to_vec().into())],
     };
     encode("Raft.AppendEntries", &args, reply)

@@ -9,7 +9,6 @@
 //!
 //! Optionally, server 0 has one [`InjectedBug`].
 
-use crate::analysis::normalized::Normalized;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use crate::analysis::recording::Recording;
 use line_formats::ServerState;
@@ -471,7 +470,7 @@ impl ModelCluster {
             kind,
             term: Some(state.term + u64::from(kind == RpcKind::PreVote)),
             index: Some(index as u64),
-            index_term: Normalized::verbatim(state.term_at(index)),
+            index_term: state.term_at(index),
             entry_count: Some(entry_terms.len() as u64),
             entries: entry_terms.iter().map(to_entry).collect(),
             commit: Some(*commit_index as u64),
@@ -498,8 +497,7 @@ impl ModelCluster {
         let state = &self.servers[from].state;
         let rpc = &mut self.rpcs[number];
         if reads_log_late {
-            let (last_term, last_index) = state.last_term_and_index();
-            (rpc.index_term, rpc.index) = (Normalized::verbatim(last_term), last_index);
+            (rpc.index_term, rpc.index) = state.last_term_and_index();
         }
         if reads_term_late {
             rpc.term = Some(state.term);
@@ -672,7 +670,7 @@ impl ModelCluster {
         let is_vote_available = node.state.voted_for.is_none() || is_repeat || votes_twice;
         let is_log_acceptable = ignores_logs
             || (is_repeat && repeats_blindly)
-            || (rpc.index_term.rank(), rpc.index) >= node.state.last_term_and_index();
+            || (rpc.index_term, rpc.index) >= node.state.last_term_and_index();
         let is_granted = is_vote_available && is_log_acceptable;
         if is_granted {
             node.state.voted_for = Some(rpc.from);
@@ -690,8 +688,8 @@ impl ModelCluster {
         let prev_index = rpc.index.unwrap() as usize;
         let node = &mut self.servers[rpc.to];
         let state = &mut node.state;
-        let is_conflict = prev_index >= state.snapshot_index
-            && state.term_at(prev_index) != rpc.index_term.rank();
+        let is_conflict =
+            prev_index >= state.snapshot_index && state.term_at(prev_index) != rpc.index_term;
         if is_conflict && is_strict && prev_index > node.commit_index {
             state.log.truncate(prev_index - 1);
         }
@@ -717,7 +715,7 @@ impl ModelCluster {
         let index = rpc.index.unwrap() as usize;
         let node = &mut self.servers[rpc.to];
         if index > node.commit_index {
-            if node.state.term_at(index) != rpc.index_term.rank() {
+            if node.state.term_at(index) != rpc.index_term {
                 node.state.log = self.snapshots[&rpc.number].clone();
             }
             node.state.snapshot_index = index;

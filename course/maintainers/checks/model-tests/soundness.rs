@@ -2,7 +2,6 @@
 
 use super::raft_model::{BUGGY_SERVER, InjectedBug, run_model};
 use crate::analysis::inference::Analysis;
-use crate::analysis::normalized::Normalized;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use crate::analysis::recording::Recording;
 use crate::analysis::safety::first_safety_violation;
@@ -50,11 +49,10 @@ fn obscure_fields(seed: u64, mut recording: Recording) -> Recording {
         let hides_success = is_hidden();
         let hides_entry_terms = is_hidden();
         for rpc in recording.rpcs.iter_mut().filter(|rpc| rpc.kind == kind) {
-            let mut index_term = rpc.index_term.rank();
             let integers = [
                 &mut rpc.term,
                 &mut rpc.index,
-                &mut index_term,
+                &mut rpc.index_term,
                 &mut rpc.entry_count,
                 &mut rpc.commit,
                 &mut rpc.reply_term,
@@ -65,7 +63,6 @@ fn obscure_fields(seed: u64, mut recording: Recording) -> Recording {
                     *integer = None;
                 }
             }
-            rpc.index_term = Normalized::verbatim(index_term);
             if hides_success {
                 rpc.is_granted = None;
             }

@@ -112,7 +112,7 @@ fn encode_like_figure_2<I: Serialize + DeserializeOwned>(
 ) -> EncodedRpc {
     let term = rpc.term.unwrap();
     let index = rpc.index.unwrap();
-    let index_term = rpc.index_term.rank().unwrap();
+    let index_term = rpc.index_term.unwrap();
     let reply = message! {
         term: u64 = rpc.reply_term.unwrap_or(0),
         success: bool = rpc.is_granted == Some(true),
@@ -206,7 +206,7 @@ enum Answer {
 
 fn to_request(rpc: &RaftRpc) -> Request {
     let era = rpc.term.unwrap();
-    let position = option_from_0(rpc.index.unwrap()).zip(rpc.index_term.rank());
+    let position = option_from_0(rpc.index.unwrap()).zip(rpc.index_term);
     match rpc.kind {
         RpcKind::Append => Request::Parcel(Parcel {
             era,
@@ -291,7 +291,7 @@ fn encode_with_flag_and_hint(rpc: &RaftRpc) -> EncodedRpc {
 fn encode_with_abbreviations(rpc: &RaftRpc) -> EncodedRpc {
     let t = rpc.term.unwrap();
     let index = minus_one(rpc.index.unwrap());
-    let index_term = rpc.index_term.rank().unwrap();
+    let index_term = rpc.index_term.unwrap();
     let reply = message! {
         rc: i32 = match to_answer(rpc) {
             Answer::Fine => 0,
@@ -333,7 +333,7 @@ pub(super) fn encode_with_unfamiliar_fields(rpc: &RaftRpc) -> EncodedRpc {
         era: u64 = rpc.term.unwrap(),
         chief: usize = rpc.from,
         spot: u64 = rpc.index.unwrap(),
-        age: u64 = rpc.index_term.rank().unwrap(),
+        age: u64 = rpc.index_term.unwrap(),
     };
     let goods: Vec<Good> = entries(rpc)
         .map(|(era, label)| Good { era, label })

@@ -71,7 +71,7 @@ impl VoteFormat {
         Some(Candidacy {
             term: request.term.filter(|_| request.kind == RpcKind::Vote),
             last_log_index: request.index,
-            last_log_term: request.index_term.rank(),
+            last_log_term: request.index_term,
         })
     }
 

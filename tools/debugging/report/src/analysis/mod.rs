@@ -21,7 +21,6 @@ pub(crate) mod durability;
 pub(crate) mod facts;
 pub(crate) mod incarnations;
 pub(crate) mod inference;
-pub(crate) mod normalized;
 pub(crate) mod raft_rpc;
 pub(crate) mod recording;
 pub(crate) mod roles;

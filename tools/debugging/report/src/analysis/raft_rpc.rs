@@ -1,6 +1,5 @@
 //! An RPC between servers, in the terms of Figure 2 of the Raft paper.
 
-use super::normalized::Normalized;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -45,8 +44,10 @@ pub(crate) struct RaftRpc {
     pub(crate) index: Option<u64>,
     /// Whether `term`, `index`, `index_term` or `commit` differs from what was sent.
     pub(crate) is_converted: bool,
-    /// The term of the entry at `index`.
-    pub(crate) index_term: Normalized,
+    /// The term of the entry at `index`. A text must use [`RaftRpc::index_term_as_sent`] instead.
+    pub(crate) index_term: Option<u64>,
+    /// Whether `index_term` differs from what was sent, as it does if -1 or `None` was read as 0.
+    pub(crate) is_index_term_converted: bool,
     /// The number of entries in an AppendEntries request.
     pub(crate) entry_count: Option<u64>,
     /// The entries of an AppendEntries request. Only the first ones of a long request are
@@ -148,6 +149,11 @@ impl RaftRpc {
                 .is_some_and(|count| count <= max_numbers)
     }
 
+    /// Returns `index_term` if the request had exactly that number.
+    pub(crate) fn index_term_as_sent(&self) -> Option<u64> {
+        self.index_term.filter(|_| !self.is_index_term_converted)
+    }
+
     /// Whether this is InstallSnapshot for `server`.
     pub(crate) fn is_snapshot_for(&self, server: usize) -> bool {
         self.kind == RpcKind::Snapshot && self.to == server
@@ -191,7 +197,7 @@ impl RaftRpc {
         }
         let last_term = match self.entries.last() {
             Some(entry) => entry.term,
-            None => self.index_term.rank(),
+            None => self.index_term,
         };
         last_term.or(self.term)
     }
@@ -205,7 +211,7 @@ impl RaftRpc {
             .iter()
             .map(|entry| entry.term)
             .take_while(Option::is_some);
-        let terms = std::iter::once(self.index_term.rank()).chain(entry_terms);
+        let terms = std::iter::once(self.index_term).chain(entry_terms);
         let indexed_terms = self.index.map(|first| (first..).zip(terms));
         indexed_terms
             .into_iter()

@@ -46,7 +46,6 @@
 //!
 //! A `?` in place of an entry's term means that the field was not recognized.
 
-use super::normalized::Normalized;
 use super::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use super::recording::Recording;
 use line_formats::ServerState;
@@ -234,7 +233,7 @@ fn parse_rpc(sent: Duration, words: &[&str]) -> RaftRpc {
         },
         term: Some(parse_number(term)),
         index: Some(parse_number(index)),
-        index_term: Normalized::verbatim(parse_entry_term(index_term)),
+        index_term: parse_entry_term(index_term),
         entry_count: Some(0),
         commit: Some(0),
         reply_term: Some(parse_number(term)),
@@ -265,7 +264,7 @@ fn parse_rpc(sent: Duration, words: &[&str]) -> RaftRpc {
             _ if option == "bare" => {
                 rpc.numeric_field_count = Some(3);
                 rpc.index = None;
-                rpc.index_term = Normalized::UNKNOWN;
+                rpc.index_term = None;
                 rpc.entry_count = None;
                 rpc.is_granted = None;
             }

@@ -262,7 +262,7 @@ impl ServerLog {
         self.term = self.term.max(rpc.term);
         // Some solutions send a term of 0 for an entry that their snapshot covers.
         if rpc.index_term > Some(0) && prev_index > self.snapshot_index {
-            self.record_leader_entry(prev_index, rpc.index_term.rank(), "", table);
+            self.record_leader_entry(prev_index, rpc.index_term, "", table);
         }
         let mut entries = Vec::new();
         if rpc.kind == RpcKind::Snapshot {
@@ -392,7 +392,7 @@ impl ServerLog {
         table: &mut EntryTable<'_>,
     ) {
         if rpc.kind == RpcKind::Snapshot && sent.prev_index > self.snapshot_index {
-            let last_included_term = rpc.index_term.rank().filter(|term| *term > 0);
+            let last_included_term = rpc.index_term.filter(|term| *term > 0);
             self.install_snapshot(sent.prev_index, last_included_term, table);
         }
         // Some solutions skip the consistency check for a heartbeat, so accepting one proves

@@ -1,7 +1,6 @@
 //! Records which fields of a message may hold one of Figure 2's values, and reads that value.
 
 use super::message::{Cell, IntegerValue, Message, Schema, TOO_LARGE};
-use crate::analysis::normalized::Normalized;
 
 /// The offsets that a solution's log indexes may have. Adding the offset to an index in a message
 /// gives an index that counts from 1.
@@ -61,21 +60,13 @@ impl FieldCandidates {
         self.read_index(schema, message, None)
     }
 
-    /// Like [`read_index`](Self::read_index), but also notes whether the message has anything other
-    /// than the result.
-    pub(super) fn normalize(
-        &self,
-        schema: &Schema,
-        message: &Message,
-        index_term: Option<u64>,
-    ) -> Normalized {
-        let rank = self.read_index(schema, message, index_term);
-        let is_converted = self.0.iter().any(|source| match message.cell(source.slot) {
+    /// Whether `message` has anything other than the `value` that was read from it.
+    pub(super) fn is_converted(&self, message: &Message, value: Option<u64>) -> bool {
+        self.0.iter().any(|source| match message.cell(source.slot) {
             Cell::Number(TOO_LARGE | ..0) => true,
-            Cell::Number(number) => rank.is_some_and(|rank| rank != number as u64),
-            _ => rank.is_some(),
-        });
-        Normalized::new(rank, is_converted)
+            Cell::Number(number) => value.is_some_and(|value| value != number as u64),
+            _ => value.is_some(),
+        })
     }
 
     /// Like [`read`](Self::read), but for a log index whose entry has the term `index_term`.

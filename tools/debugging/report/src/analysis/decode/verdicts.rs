@@ -399,10 +399,7 @@ fn collect_append_evidence<'a>(
         let Some(index) = rpc.index else {
             continue;
         };
-        let creator = rpc
-            .index_term
-            .rank()
-            .and_then(|term| observations.leader_of(term));
+        let creator = rpc.index_term.and_then(|term| observations.leader_of(term));
         let has_led = || {
             observations
                 .states_of(rpc.to)

@@ -71,8 +71,8 @@ fn check_logs_in_vote(
         // of the same incarnation.
         let describes_current_log = entry.proof.incarnation < incarnation
             || (vote.index_term == entry.proof.rpc.term && !uses_pre_vote);
-        let lacks_entry = last_index < entry.index
-            || vote.index_term.rank().is_some_and(|term| term < entry.term);
+        let lacks_entry =
+            last_index < entry.index || vote.index_term.is_some_and(|term| term < entry.term);
         if describes_current_log && lacks_entry {
             return diagnose_proof_with_future_term(input, entry)
                 .or_else(|| diagnose_zero_last_term(input, vote))
@@ -85,7 +85,7 @@ fn check_logs_in_vote(
     }
     let entry = required_entry(vote.to, vote.receiver_incarnation?, vote.answered?)?;
     let is_behind_voter = |rpc: &RaftRpc| {
-        let last_entry = rpc.index_term.rank().zip(rpc.index);
+        let last_entry = rpc.index_term.zip(rpc.index);
         last_entry.is_some_and(|last_entry| last_entry < (entry.term, entry.index))
     };
     // A request with an older log may arrive after another one has already won the vote.
@@ -121,7 +121,7 @@ fn diagnose_zero_last_term(analysis: &Analysis<'_>, vote: &RaftRpc) -> Option<Di
     if vote.index_term != Some(0) || index == 0 || !analysis.indexes_match_tests() {
         return None;
     }
-    let term = match vote.index_term.as_sent() {
+    let term = match vote.index_term_as_sent() {
         Some(term) => format!("term {term}"),
         None => "no valid term".to_string(),
     };
@@ -464,7 +464,7 @@ pub(super) fn find_entry_from_future_term(analysis: &Analysis<'_>) -> Option<Dia
         .filter(|rpc| rpc.sender_incarnation.is_some())
         .find_map(|rpc| {
             let entry_term = match rpc.kind {
-                RpcKind::Vote if rpc.index_term >= rpc.term => rpc.index_term.rank()?,
+                RpcKind::Vote if rpc.index_term >= rpc.term => rpc.index_term?,
                 RpcKind::Append => {
                     let newest_term = rpc.known_entries().map(|(_, term)| term).max();
                     newest_term.filter(|term| Some(*term) > rpc.term)?
@@ -622,8 +622,11 @@ fn check_applied_entry(
     // The consistency check covers earlier entries only if the leader's own log is valid. If its
     // terms decrease between `index` and prevLogIndex, even a correct follower may accept.
     let carried_entry = append.index < Some(index);
-    let previous_term = append.index_term.rank();
-    if !carried_entry && previous_term.is_some_and(|term| term < leader_entry_term) {
+    if !carried_entry
+        && append
+            .index_term
+            .is_some_and(|term| term < leader_entry_term)
+    {
         return None;
     }
 

@@ -87,7 +87,7 @@ fn find_snapshot_ending_at_prev_entry<'a>(
             && rpc.receiver_incarnation.is_some()
             && is_acknowledged_snapshot(rpc)
             && rpc.index == rejected.index
-            && rpc.index_term.as_sent() == rejected.index_term.as_sent()
+            && rpc.index_term_as_sent() == rejected.index_term_as_sent()
     })
 }
 
@@ -99,7 +99,7 @@ fn find_rpc_proving_prev_entry<'a>(
 ) -> Option<&'a RaftRpc> {
     let follower = rejected.to;
     let index = rejected.index?;
-    let term = rejected.index_term.rank()?;
+    let term = rejected.index_term?;
     analysis.rpcs.iter().rfind(|rpc| {
         if rpc.from == follower && rpc.kind == RpcKind::Vote {
             return rpc.sent < rejected.sent
@@ -269,7 +269,7 @@ pub(super) fn find_rejection_after_snapshot(analysis: &Analysis<'_>) -> Option<D
             .with_evidence(last.cite_reply())
             .note(format!(
                 "prevLogTerm and lastIncludedTerm were both {}",
-                last.index_term.as_sent()?
+                last.index_term_as_sent()?
             ))
             .help(
                 "in InstallSnapshot of the current term, skip a snapshot if commitIndex already \

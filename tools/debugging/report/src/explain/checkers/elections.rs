@@ -418,7 +418,7 @@ pub(super) fn find_wrongly_denied_votes(analysis: &Analysis<'_>) -> Option<Diagn
             continue;
         };
         let candidate_log = LogEnd {
-            term: rpc.index_term.rank(),
+            term: rpc.index_term,
             index: rpc.index,
         };
         let voter = histories

@@ -64,7 +64,7 @@ fn diagnose_idle_server(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
         .collect();
     let own_last_entry = newest_known_entry(analysis, server);
     let has_worse_log = |rpc: &&RaftRpc| {
-        let last_entry = rpc.index_term.rank().zip(rpc.index);
+        let last_entry = rpc.index_term.zip(rpc.index);
         last_entry.is_some() && last_entry < own_last_entry
     };
     let has_best_log = !denied.is_empty() && denied.iter().all(has_worse_log);
