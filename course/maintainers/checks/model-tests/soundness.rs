@@ -18,12 +18,12 @@ const MAX_PRINTED_DIAGNOSES: usize = 9;
 fn diagnose_recording(recording: &Recording) -> Option<String> {
     let analysis = Analysis::new(recording);
     let input = CheckerInput::new(&analysis);
-    let result = first_safety_violation(&input).or_else(|| {
+    let diagnosis = first_safety_violation(&input).or_else(|| {
         LIVENESS_CHECKERS
             .iter()
             .find_map(|checker| checker.run(&input))
     })?;
-    Some(result.diagnosis.to_string())
+    Some(diagnosis.to_string())
 }
 
 /// Returns the server that a diagnosis blames, which is the first number in its text.

@@ -31,27 +31,19 @@ macro_rules! checkers {
 
 pub(crate) use checkers;
 
-/// A diagnosis, together with the name of the checker that made it.
-pub(crate) struct CheckerResult {
-    pub(crate) checker_name: &'static str,
-    pub(crate) diagnosis: Diagnosis,
-}
-
 impl<F> Checker<F> {
-    pub(crate) fn run<I>(&self, input: &I) -> Option<CheckerResult>
+    pub(crate) fn run<I>(&self, input: &I) -> Option<Diagnosis>
     where
         F: Fn(&I) -> Option<Diagnosis>,
     {
-        let diagnosis = (self.check)(input)?;
-        Some(CheckerResult {
-            checker_name: self.name,
-            diagnosis,
-        })
+        let mut diagnosis = (self.check)(input)?;
+        diagnosis.checker_name = self.name;
+        Some(diagnosis)
     }
 }
 
-/// Returns the most relevant of `results`. Of several, it returns the one whose evidence was
+/// Returns the most relevant of `diagnoses`. Of several, it returns the one whose evidence was
 /// complete first.
-pub(crate) fn best_result(results: impl Iterator<Item = CheckerResult>) -> Option<CheckerResult> {
-    results.min_by_key(|result| (result.diagnosis.relevance, result.diagnosis.proved_at()))
+pub(crate) fn best_diagnosis(diagnoses: impl Iterator<Item = Diagnosis>) -> Option<Diagnosis> {
+    diagnoses.min_by_key(|diagnosis| (diagnosis.relevance, diagnosis.proved_at()))
 }

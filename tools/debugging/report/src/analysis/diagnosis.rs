@@ -17,8 +17,10 @@ pub const DIAGNOSIS_PREFIX: &str = "Why: ";
 ///   rule: a server votes for at most one candidate in a term (section 5.2)
 ///   help: check and set votedFor under one lock, and clear it only when the term increases
 /// ```
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Diagnosis {
+    /// The name of the checker that made the diagnosis, or "" if a test did.
+    pub(crate) checker_name: &'static str,
     /// The first line, such as "double vote. Server 1 voted for two candidates in term 4." It must
     /// be short, so it never contains a key or a value.
     pub(crate) summary: String,
@@ -71,17 +73,8 @@ impl Diagnosis {
     pub fn new(summary: String, rule: &'static str) -> Diagnosis {
         Diagnosis {
             summary,
-            proof: Vec::new(),
-            context: Vec::new(),
-            last_seen: None,
-            notes: Vec::new(),
-            assumptions: None,
             rule,
-            help: Vec::new(),
-            persist_help: None,
-            offender: None,
-            layer: None,
-            relevance: Relevance::Unknown,
+            ..Diagnosis::default()
         }
     }
 

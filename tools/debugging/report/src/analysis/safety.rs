@@ -14,7 +14,8 @@ pub(crate) mod relevance;
 pub(crate) mod rule_counts;
 pub(crate) mod terms;
 
-use super::checker::{Checker, CheckerResult, best_result, checkers};
+use super::checker::{Checker, best_diagnosis, checkers};
+use super::diagnosis::Diagnosis;
 use super::inference::Analysis;
 use super::recording::Recording;
 use log_evidence::CheckerInput;
@@ -57,10 +58,7 @@ pub fn has_safety_violation() -> bool {
 }
 
 /// Returns the first of the most relevant violations of a safety rule.
-pub(crate) fn first_safety_violation(input: &CheckerInput<'_, '_>) -> Option<CheckerResult> {
-    best_result(
-        SAFETY_CHECKERS
-            .iter()
-            .filter_map(|checker| checker.run(input)),
-    )
+pub(crate) fn first_safety_violation(input: &CheckerInput<'_, '_>) -> Option<Diagnosis> {
+    let checkers = SAFETY_CHECKERS.iter();
+    best_diagnosis(checkers.filter_map(|checker| checker.run(input)))
 }

@@ -29,7 +29,7 @@ mod thresholds;
 
 use super::service_analysis::ServiceAnalysis;
 use super::unrelated::{ended_before_failed_wait, is_unrelated};
-use crate::analysis::checker::{Checker, CheckerResult, best_result, checkers};
+use crate::analysis::checker::{Checker, best_diagnosis, checkers};
 use crate::analysis::decode::assumptions::describe_assumptions;
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::inference::Analysis;
@@ -138,7 +138,7 @@ pub(crate) const LIVENESS_CHECKERS: &[Checker] = checkers! {
 /// What the checkers found in the recording of a failed test.
 pub(crate) struct Findings {
     /// The best explanation of the failure.
-    pub(crate) cause: Option<CheckerResult>,
+    pub(crate) cause: Option<Diagnosis>,
     /// The bugs in Raft that the failure is not about, in chronological order.
     pub(crate) unrelated: Vec<Diagnosis>,
 }
@@ -157,55 +157,48 @@ pub(crate) fn diagnose_failure(
     let mut unrelated = Vec::new();
     for checker in SAFETY_CHECKERS.iter().chain(HEURISTIC_CHECKERS) {
         match checker.run(&input) {
-            Some(result) if is_unrelated(service, &result.diagnosis, server_thread_failed) => {
-                unrelated.push(result.diagnosis);
+            Some(violation) if is_unrelated(service, &violation, server_thread_failed) => {
+                unrelated.push(violation);
             }
-            result => violations.extend(result),
+            violation => violations.extend(violation),
         }
     }
 
     // Lab 2 has only one layer, so naming it would add nothing.
-    let blame_raft = |mut result: CheckerResult| {
-        result.diagnosis.layer = service.has_service().then_some(Layer::Raft);
-        result
-    };
-    let liveness_checkers = if server_thread_failed {
-        &[]
-    } else {
-        LIVENESS_CHECKERS
-    };
+    let blame_raft =
+        |diagnosis: Diagnosis| diagnosis.with_layer(service.has_service().then_some(Layer::Raft));
     let is_about_server = matches!(analysis.focus, Some(Focus::Server(_)));
     let mut other_explanation = || {
-        let mut service_results = KEY_VALUE_CHECKERS
-            .iter()
-            .filter_map(|checker| checker.run(service));
-        service_results.next().or_else(|| {
-            for result in liveness_checkers
-                .iter()
-                .filter_map(|checker| checker.run(&input))
-            {
-                let is_over = ended_before_failed_wait(service, &result.diagnosis)
-                    || (is_about_server && is_unrelated(service, &result.diagnosis, false));
-                if !is_over {
-                    return Some(blame_raft(result));
-                }
-                unrelated.push(result.diagnosis);
+        for checker in KEY_VALUE_CHECKERS {
+            if let Some(diagnosis) = checker.run(service) {
+                return Some(diagnosis);
             }
-            None
-        })
+        }
+        if server_thread_failed {
+            return None;
+        }
+        for diagnosis in LIVENESS_CHECKERS.iter().filter_map(|one| one.run(&input)) {
+            let is_over = ended_before_failed_wait(service, &diagnosis)
+                || (is_about_server && is_unrelated(service, &diagnosis, false));
+            if !is_over {
+                return Some(blame_raft(diagnosis));
+            }
+            unrelated.push(diagnosis);
+        }
+        None
     };
-    let mut cause = match best_result(violations.into_iter()) {
+    let mut cause = match best_diagnosis(violations.into_iter()) {
         None => other_explanation(),
         // A failure without a focus may be the hunt's report of this very violation.
         Some(violation)
-            if violation.diagnosis.relevance == Relevance::Harmless && analysis.focus.is_some() =>
+            if violation.relevance == Relevance::Harmless && analysis.focus.is_some() =>
         {
             other_explanation().or(Some(blame_raft(violation)))
         }
         Some(violation) => Some(blame_raft(violation)),
     };
     if let Some(cause) = &mut cause {
-        cause.diagnosis.assumptions = describe_assumptions(analysis.assumptions.iter().collect());
+        cause.assumptions = describe_assumptions(analysis.assumptions.iter().collect());
     }
     unrelated.sort_by_key(Diagnosis::proved_at);
     Findings { cause, unrelated }

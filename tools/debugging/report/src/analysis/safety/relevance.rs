@@ -11,11 +11,12 @@ use record::Focus;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How a violation relates to the failure. The best explanation sorts first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Relevance {
     /// The test saw two leaders in one term, and the violation helped to elect them.
     LedToFailure,
     /// The recording does not show whether the violation led to the failure.
+    #[default]
     Unknown,
     /// The violation had no effect.
     Harmless,
