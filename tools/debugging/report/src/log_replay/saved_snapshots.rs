@@ -3,10 +3,12 @@
 //! Only the student's code can decode the persisted state. But the state contains the bytes of each
 //! command that is still in the log, so a committed command that is missing from it was discarded.
 
-use crate::analysis::decode::entries::{leading_bytes, split_entries, through_first_list};
+use crate::analysis::decode::entries::{
+    first_bytes, split_entries, through_first_list, without_length_prefix,
+};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::recording::Recording;
-use record::{DescriberExt, Field, RecordedRpcs, SnapshotSave};
+use record::{DescriberExt, RecordedRpcs, SnapshotSave};
 use std::collections::HashMap;
 
 /// The encoded command of each entry that was sent, keyed by its index and its term.
@@ -36,7 +38,9 @@ impl EncodedCommands {
                 .into_iter()
                 .zip(split_entries(through_first_list(&outline)))
             {
-                commands.insert(key, command_bytes(entry).unwrap_or_default());
+                let encoded = first_bytes(entry).unwrap_or_default();
+                let command = without_length_prefix(&encoded).unwrap_or_default();
+                commands.insert(key, command.to_vec());
             }
         }
         EncodedCommands(commands)
@@ -60,14 +64,6 @@ impl EncodedCommands {
             Some(next_copy.is_none())
         }
     }
-}
-
-/// Returns an entry's encoded command without its length prefix.
-fn command_bytes(entry: &[Field]) -> Option<Vec<u8>> {
-    let mut bytes = (0..entry.len()).find_map(|start| leading_bytes(&entry[start..]))?;
-    // The prefix ends with the first byte whose highest bit is clear.
-    let prefix_end = bytes.iter().position(|byte| *byte < 0x80)?;
-    Some(bytes.split_off(prefix_end + 1))
 }
 
 /// Returns the index and the term of each entry in a request, up to the first unknown one.

@@ -236,12 +236,7 @@ fn measure_index_offset(
     let lowest = appends.lowest_value(slot)?;
     let from_succession = || offset_from_consecutive_requests(appends, slot, lowest, rpcs);
     let has_term_zero = |request: &Request| {
-        appends.value(request, slot) == Some(lowest)
-            && appends
-                .columns
-                .index_term
-                .read(&appends.schema, &request.message)
-                == Some(0)
+        appends.value(request, slot) == Some(lowest) && appends.index_term(request) == Some(0)
     };
     let is_zero = |request: &Request| appends.number(request, slot) == Some(0);
     // If the first leader never got to send its first entry, 0 may be that entry's index. But then

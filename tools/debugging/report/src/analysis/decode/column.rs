@@ -43,10 +43,7 @@ impl FieldCandidates {
 
     /// Returns the slot of the only candidate, or `None` unless there is exactly one.
     pub(super) fn only_slot(&self) -> Option<usize> {
-        match self.0[..] {
-            [source] => Some(source.slot),
-            _ => None,
-        }
+        only_item(self.0.iter().map(|source| source.slot))
     }
 
     /// Returns the candidates' offset, or `None` if it is unknown or they disagree.
@@ -89,6 +86,13 @@ impl FieldCandidates {
                 }),
         )
     }
+}
+
+/// Returns the only one of `items`, or `None` unless there is exactly one.
+pub(super) fn only_item<T>(items: impl IntoIterator<Item = T>) -> Option<T> {
+    let mut items = items.into_iter();
+    let first = items.next()?;
+    items.next().is_none().then_some(first)
 }
 
 /// Returns the value that all of `values` have, or `None` if they differ or there are none.

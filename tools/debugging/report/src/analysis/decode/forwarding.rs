@@ -4,11 +4,11 @@
 //! message of the protocol has a term, whereas this one has no number but its sender's. Its bytes
 //! could hide a term, so they must also have been seen as the command of a log entry.
 
-use super::entries::{leading_bytes, split_entries, through_first_list};
+use super::entries::{first_bytes, split_entries, through_first_list};
 use super::message::Cell;
 use super::request_type::RequestType;
 use crate::analysis::raft_rpc::RpcKind;
-use record::{DescriberExt, Field, Outline, Rpc, Scalar};
+use record::{DescriberExt, Outline, Rpc, Scalar};
 use std::collections::BTreeSet;
 
 /// Sets [`RequestType::is_forwarded`] for each unknown type of request that only carries a command.
@@ -68,8 +68,4 @@ fn request_outlines(
         let args = raw_rpcs[request.first_rpc].raw_args()?;
         Some(request_type.describers?.args.outline(args))
     })
-}
-
-fn first_bytes(fields: &[Field]) -> Option<Vec<u8>> {
-    (0..fields.len()).find_map(|start| leading_bytes(&fields[start..]))
 }

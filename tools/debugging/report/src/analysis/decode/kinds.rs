@@ -1,7 +1,7 @@
 //! Finds the field that holds the sender's term in each type of request. Also infers which Raft RPC
 //! a request is, if its method's name does not say.
 
-use super::column::FieldCandidates;
+use super::column::{FieldCandidates, only_item};
 use super::message::Cell;
 use super::names::{normalize_name, suggests_sender, suggests_sender_term};
 use super::observations::Observations;
@@ -134,15 +134,11 @@ fn find_term_field(
     observations: &Observations<'_>,
     rpcs: &[RaftRpc],
 ) -> FieldCandidates {
-    if let Some(slot) = named.schema.find_named(|name| name == "term") {
-        return FieldCandidates::without_offset([slot]);
-    }
-    FieldCandidates::without_offset(slots_matching_observed_terms(
-        named,
-        named.kind,
-        observations,
-        rpcs,
-    ))
+    let slots = match named.schema.find_named(|name| name == "term") {
+        Some(slot) => vec![slot],
+        None => slots_matching_observed_terms(named, named.kind, observations, rpcs),
+    };
+    FieldCandidates::without_offset(slots)
 }
 
 /// Returns the fields that may be the sender's term, given the terms that `get_state()` returned.
@@ -255,7 +251,7 @@ fn infer_request_vote_type(
             candidates.push((position, term));
         }
     }
-    if let Ok([(position, term)]) = <[_; 1]>::try_from(candidates) {
+    if let Some((position, term)) = only_item(candidates) {
         types[position].kind = RpcKind::Vote;
         types[position].columns.term = term;
     }

@@ -40,14 +40,6 @@ pub(super) fn plausible_readings<T>(readings: impl IntoIterator<Item = (T, Evide
     plausible.map(|(reading, _)| reading).collect()
 }
 
-/// Returns the reading that must be true, if exactly one is [plausible](plausible_readings).
-pub(super) fn only_plausible_reading<T>(
-    readings: impl IntoIterator<Item = (T, Evidence)>,
-) -> Option<T> {
-    let [reading] = <[T; 1]>::try_from(plausible_readings(readings)).ok()?;
-    Some(reading)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -62,21 +54,13 @@ mod tests {
             ("perhaps a bug", (9, 0), (9, 1), "ab"),
             ("certainly a bug", (9, 1), (3, 7), "a"),
         ] {
-            let readings = [('a', first), ('b', second)];
-            let readings = readings.map(|(name, (confirmations, refutations))| {
-                (
-                    name,
-                    Evidence {
-                        confirmations,
-                        refutations,
-                    },
-                )
-            });
-            assert_eq!(
-                String::from_iter(plausible_readings(readings)),
-                expected,
-                "{case}"
-            );
+            let to_evidence = |(confirmations, refutations)| Evidence {
+                confirmations,
+                refutations,
+            };
+            let readings = [('a', to_evidence(first)), ('b', to_evidence(second))];
+            let plausible = String::from_iter(plausible_readings(readings));
+            assert_eq!(plausible, expected, "{case}");
         }
     }
 }

@@ -2,7 +2,7 @@
 //! counts from 0 or from 1.
 
 use super::appends::Numbering;
-use super::column::{FieldCandidates, POSSIBLE_INDEX_OFFSETS};
+use super::column::{FieldCandidates, POSSIBLE_INDEX_OFFSETS, only_item};
 use super::names::is_index_name;
 use super::readings::{Evidence, plausible_readings};
 use super::request_type::{Request, RequestType};
@@ -19,8 +19,7 @@ pub(super) fn identify_fields(snapshots: &mut RequestType, numbering: Numbering,
     // If the last entry's term is known, an integer that is left over can only be its index.
     let mut left_over = snapshots.unidentified_slots();
     left_over.retain(|slot| Some(*slot) != named_term);
-    let named_index =
-        named_index.or(named_term.and(FieldCandidates::without_offset(left_over).only_slot()));
+    let named_index = named_index.or(named_term.and(only_item(left_over)));
     let (index_slots, term_slots) = match (named_index, named_term) {
         (Some(index), Some(term)) => (vec![index], vec![term]),
         _ => infer_last_included_slots(snapshots, named_index, numbering, rpcs),
@@ -35,7 +34,7 @@ pub(super) fn identify_fields(snapshots: &mut RequestType, numbering: Numbering,
     snapshots.columns.index_term = FieldCandidates::without_offset(term_slots);
     // Neither of these two fields is the sender's term.
     let taken = [
-        FieldCandidates::without_offset(index_slots.clone()).only_slot(),
+        only_item(&index_slots).copied(),
         snapshots.columns.index_term.only_slot(),
     ];
     let terms = &mut snapshots.columns.term.0;

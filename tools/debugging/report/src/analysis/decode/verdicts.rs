@@ -5,9 +5,10 @@
 //! to be rejected, so the replies to those requests show what each form means. At most one form is
 //! classified as accepting, because the checkers treat an acceptance as a promise.
 
+use super::column::only_item;
 use super::message::{Cell, Message, Schema};
 use super::observations::Observations;
-use super::readings::{Evidence, only_plausible_reading};
+use super::readings::{Evidence, plausible_readings};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -251,13 +252,14 @@ fn find_accepting_form<'a>(kind: RpcKind, evidence: &EvidenceByForm<'a>) -> Opti
     let required = evidence
         .iter()
         .filter(|(_, counts)| counts.must_accept_count > 0);
-    let form = only_plausible_reading(required.map(|(&form, counts)| {
+    let readings = required.map(|(&form, counts)| {
         let accepts = Evidence {
             confirmations: counts.acceptance_score(),
             refutations: counts.rejection_score(),
         };
         (form, accepts)
-    }))?;
+    });
+    let form = only_item(plausible_readings(readings))?;
     let counts = evidence[form];
     let other_forms = evidence.iter().filter(|(other, _)| **other != form);
     let others: Vec<FormEvidence> = other_forms.map(|(_, counts)| *counts).collect();
