@@ -9,7 +9,6 @@ pub(crate) mod checkers;
 pub(crate) mod client_requests;
 pub(crate) mod command_log;
 mod fast_hash;
-mod focus;
 pub(crate) mod handling;
 pub(crate) mod service_analysis;
 pub(crate) mod trace;

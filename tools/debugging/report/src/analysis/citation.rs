@@ -187,6 +187,17 @@ impl CitableRpc for RaftRpc {
     }
 }
 
+impl RaftRpc {
+    /// Cites the message that `server` sent, which is the request or else the reply.
+    pub(crate) fn cite_message_of(&self, server: usize) -> Citation {
+        if self.from == server {
+            self.cite_request()
+        } else {
+            self.cite_reply()
+        }
+    }
+}
+
 impl CitableRpc for ClientRequest {
     fn cite_stage(&self, stage: RpcStage) -> Option<Citation> {
         let (at, server) = match stage {

@@ -34,6 +34,12 @@ impl Incarnations {
         (time < periods[incarnation].end).then_some(incarnation)
     }
 
+    /// Whether `server` ran from time `begin` to time `end` without crashing.
+    pub(crate) fn ran_without_crash(&self, server: usize, begin: Duration, end: Duration) -> bool {
+        let incarnation = self.running_at(server, begin);
+        incarnation.is_some() && incarnation == self.running_at(server, end)
+    }
+
     /// Returns the time at which an incarnation of `server` started.
     pub(crate) fn start_time(&self, server: usize, incarnation: usize) -> Duration {
         self.0[server][incarnation].start

@@ -197,15 +197,11 @@ impl<'a> Analysis<'a> {
 /// Most requests are sent to several followers.
 pub(crate) fn distinct_leader_requests(recording: &Recording) -> impl Iterator<Item = &RaftRpc> {
     let mut previous: Option<&RaftRpc> = None;
-    recording
-        .rpcs
-        .iter()
-        .filter(|rpc| rpc.is_from_leader() && rpc.sender_incarnation.is_some())
-        .filter(move |rpc| {
-            let is_copy = previous.is_some_and(|previous| previous.is_same_request(rpc));
-            previous = Some(rpc);
-            !is_copy
-        })
+    recording.leader_requests().filter(move |rpc| {
+        let is_copy = previous.is_some_and(|previous| previous.is_same_request(rpc));
+        previous = Some(rpc);
+        !is_copy
+    })
 }
 
 /// Reconstructs each leader's log from its requests. The result is keyed by `(term, leader)`.

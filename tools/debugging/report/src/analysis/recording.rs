@@ -7,7 +7,7 @@ use super::decode::{DecodingGap, VoteReader, decode_rpcs};
 use super::incarnations::Incarnations;
 use super::raft_rpc::RaftRpc;
 use record::actions::Steps;
-use record::{ClusterEvents, Focus, HistoryEntry, RecordedRpcs, TestInfo};
+use record::{ClusterEvents, CommandEvent, Focus, HistoryEntry, RecordedRpcs, TestInfo};
 use std::time::Duration;
 
 /// Everything that was recorded during a test, with the RPCs decoded.
@@ -195,6 +195,24 @@ impl Recording {
             .binary_search_by_key(&number, |rpc| rpc.number)
             .ok()?;
         Some(&self.rpcs[position])
+    }
+
+    /// Iterates over the requests that running leaders sent.
+    pub(crate) fn leader_requests(&self) -> impl DoubleEndedIterator<Item = &RaftRpc> {
+        let rpcs = self.rpcs.iter();
+        rpcs.filter(|rpc| rpc.is_from_leader() && rpc.sender_incarnation.is_some())
+    }
+
+    /// Returns the operation that the failure concerns, if there is one.
+    pub(crate) fn focused_operation(&self) -> Option<&HistoryEntry> {
+        let mut operations = self.operations.iter();
+        operations.find(|operation| self.focus == Some(Focus::Operation(operation.id)))
+    }
+
+    /// Returns the start or apply that the failure concerns, if there is one.
+    pub(crate) fn focused_command(&self) -> Option<&CommandEvent> {
+        let mut commands = self.servers.marks.iter();
+        commands.find(|event| self.focus == Some(Focus::Mark(event.id)))
     }
 
     /// Whether the cluster was still running at `time`. Afterward, a killed server may report

@@ -17,7 +17,7 @@ pub(super) struct Observations<'a> {
     pub(super) leaders: BTreeMap<u64, &'a ObservedState>,
     /// The leaders that sent AppendEntries but were never seen by `get_state()`, keyed by term.
     unobserved_leaders: BTreeMap<u64, usize>,
-    incarnations: Incarnations,
+    pub(super) incarnations: Incarnations,
     /// Each server's states, in chronological order.
     states: Vec<Vec<&'a ObservedState>>,
     /// The indexes that `start` returned, keyed by the term and the command's hash.
@@ -82,8 +82,8 @@ impl<'a> Observations<'a> {
         } else {
             state.asked
         };
-        self.ran_without_crash(server, began, time)
-            .then_some(state.term)
+        let is_same_incarnation = self.incarnations.ran_without_crash(server, began, time);
+        is_same_incarnation.then_some(state.term)
     }
 
     /// Returns the first term that `get_state()` returned on `server` after `time`, unless the
@@ -91,26 +91,15 @@ impl<'a> Observations<'a> {
     pub(super) fn term_after(&self, server: usize, time: Duration) -> Option<u64> {
         let states = self.states_of(server);
         let state = states.get(states.partition_point(|state| state.at <= time))?;
-        self.ran_without_crash(server, time, state.at)
-            .then_some(state.term)
-    }
-
-    /// Whether `server` ran from time `first` to time `second` without crashing.
-    pub(super) fn ran_without_crash(
-        &self,
-        server: usize,
-        first: Duration,
-        second: Duration,
-    ) -> bool {
-        let incarnation = self.incarnations.running_at(server, first);
-        incarnation.is_some() && incarnation == self.incarnations.running_at(server, second)
+        let is_same_incarnation = self.incarnations.ran_without_crash(server, time, state.at);
+        is_same_incarnation.then_some(state.term)
     }
 
     /// Whether the receiver answered `rpc` without having crashed since it was sent. The reply of a
     /// killed server cannot be trusted.
     pub(super) fn is_answered(&self, rpc: &RaftRpc) -> bool {
-        rpc.answered
-            .is_some_and(|answered| self.ran_without_crash(rpc.to, rpc.sent, answered))
+        let is_same_incarnation = |at| self.incarnations.ran_without_crash(rpc.to, rpc.sent, at);
+        rpc.answered.is_some_and(is_same_incarnation)
     }
 
     /// Returns the index that `start` returned for an entry's command, if it returned only one in

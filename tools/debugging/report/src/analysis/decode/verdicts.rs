@@ -336,7 +336,9 @@ fn collect_vote_evidence<'a>(
         if let Some((&since, arrived)) = candidacies.get(&(rpc.to, rpc.term)).zip(rpc.arrived)
             && since < arrived
             && rpc.from != rpc.to
-            && observations.ran_without_crash(rpc.to, since, arrived)
+            && observations
+                .incarnations
+                .ran_without_crash(rpc.to, since, arrived)
         {
             evidence.entry(form).or_default().must_reject_count += 1;
         }

@@ -558,12 +558,6 @@ impl<'a> LogEvidence<'a> {
         if rpc.term < Some(commit_term) {
             return None;
         }
-        let is_still_handling = rpc.answered.is_none_or(|answered| answered > at);
-        let evidence = if is_still_handling {
-            rpc.cite_arrival()
-        } else {
-            rpc.cite_reply()
-        };
         let summary = format!(
             "unchecked commit. Server {server} applied an entry that may differ \
                                from the leader's."
@@ -575,7 +569,7 @@ impl<'a> LogEvidence<'a> {
             .with_offender(server)
             .help_if(restart.is_some(), COMMIT_INDEX_AT_STARTUP_HELP)
             .with_cause(cause)
-            .with_evidence(evidence)
+            .with_evidence(rpc.cite_handler_at(at))
             .with_context(restart)
             .note(format!(
                 "its log was known to match the leader's only up to index {matched_index}"

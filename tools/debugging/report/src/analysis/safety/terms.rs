@@ -1,7 +1,7 @@
 //! Checkers for Raft's rules about terms and votes.
 
 use super::relevance::{LeadersByTerm, Relevance};
-use crate::analysis::citation::{CitableRpc, Citation};
+use crate::analysis::citation::CitableRpc;
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::facts::{Fact, Role};
@@ -131,24 +131,23 @@ fn vote_requests<'f>(
 
 /// Returns the other servers whose votes a leader may have received before it acted as the leader.
 fn possible_voters(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Vec<usize> {
-    let mut voters = VecSet::default();
-    for rpc in vote_requests(analysis, leader) {
-        if rpc.to != rpc.from && rpc.may_have_succeeded_by(leader.latest) {
-            voters.insert(rpc.to);
-        }
-    }
-    voters.iter().map(|(voter, ())| *voter).collect()
+    asked_servers(analysis, leader, |rpc| {
+        rpc.may_have_succeeded_by(leader.latest)
+    })
 }
 
-/// Counts the other servers that had answered a leader's RequestVote before it acted as one.
-fn count_repliers(analysis: &Analysis<'_>, leader: &Fact<'_>) -> usize {
-    let mut repliers = VecSet::default();
-    for rpc in vote_requests(analysis, leader) {
-        if rpc.to != rpc.from && rpc.has_reply && rpc.ended <= Some(leader.latest) {
-            repliers.insert(rpc.to);
-        }
-    }
-    repliers.iter().len()
+/// Returns the other servers to which a leader sent a RequestVote that satisfies `is_match`.
+fn asked_servers(
+    analysis: &Analysis<'_>,
+    leader: &Fact<'_>,
+    is_match: impl Fn(&RaftRpc) -> bool,
+) -> Vec<usize> {
+    let requests =
+        vote_requests(analysis, leader).filter(|rpc| rpc.to != rpc.from && is_match(rpc));
+    let mut servers: Vec<usize> = requests.map(|rpc| rpc.to).collect();
+    servers.sort_unstable();
+    servers.dedup();
+    servers
 }
 
 /// A vote that a server provably cast.
@@ -157,20 +156,6 @@ struct CastVote<'a> {
     voter: usize,
     /// The candidate's RequestVote RPC.
     request: &'a RaftRpc,
-}
-
-impl CastVote<'_> {
-    fn is_for_self(&self) -> bool {
-        self.voter == self.request.from
-    }
-
-    fn cite(&self) -> Citation {
-        if self.is_for_self() {
-            self.request.cite_request()
-        } else {
-            self.request.cite_reply()
-        }
-    }
 }
 
 /// Returns all votes that were provably cast, in chronological order.
@@ -244,8 +229,8 @@ fn diagnose_double_vote(
     first: &CastVote<'_>,
     second: &CastVote<'_>,
 ) -> Option<Diagnosis> {
-    let cause = second.cite();
-    let evidence = first.cite();
+    let cause = second.request.cite_message_of(second.voter);
+    let evidence = first.request.cite_message_of(first.voter);
     let voter = second.voter;
     let term = second.request.term?;
     let restart = analysis.last_restart(voter, evidence.time(), cause.time());
@@ -263,7 +248,7 @@ fn diagnose_double_vote(
              at startup",
         )
         .help_if(
-            first.is_for_self(),
+            first.request.from == voter,
             "a candidate must record its vote for itself in votedFor",
         )
         .help("check and set votedFor under one lock, and clear it only when the term increases");
@@ -302,6 +287,7 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
         .map(ToString::to_string)
         .collect::<Vec<_>>()
         .join(" and ");
+    let was_answered = |rpc: &RaftRpc| rpc.has_reply && rpc.ended <= Some(leader.latest);
     let has_campaigned = vote_requests(analysis, leader).next().is_some();
     let votes = match voters.len() {
         0 if !has_campaigned && leader.incarnation > 0 => {
@@ -329,7 +315,7 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
             "check that `get_state` and `start` return true only on the leader",
         )
         .help_if(
-            analysis.is_majority(count_repliers(analysis, leader) + 1),
+            analysis.is_majority(asked_servers(analysis, leader, was_answered).len() + 1),
             "check that a reply counts as a vote only if it grants the vote",
         )
         .help_if(

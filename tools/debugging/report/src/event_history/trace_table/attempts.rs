@@ -243,10 +243,11 @@ fn find_outcome(analysis: &ServiceAnalysis<'_, '_>, request: &ClientRequest) -> 
             None => Outcome::InFlight,
         };
     };
-    let incarnation = |time| analysis.incarnations.running_at(server, time);
     let end = request.answered.unwrap_or(analysis.end);
     if !request.has_reply
-        && (incarnation(end).is_none() || incarnation(arrived) != incarnation(end))
+        && !analysis
+            .incarnations
+            .ran_without_crash(server, arrived, end)
     {
         return Outcome::Crashed;
     }

@@ -15,14 +15,16 @@ use std::time::Duration;
 /// Returns the newest leader's requests that got a reply, grouped by follower. A request is left
 /// out if its reply has a newer term.
 fn requests_by_follower<'a>(analysis: &'a Analysis<'_>) -> Vec<Vec<&'a RaftRpc>> {
-    let leader_requests = || {
-        let rpcs = analysis.complete_rpcs().unwrap_or_default();
-        rpcs.iter()
-            .filter(|rpc| rpc.is_from_leader() && rpc.sender_incarnation.is_some())
-    };
-    let newest_term = leader_requests().map(|rpc| rpc.term).max().flatten();
+    if !analysis.covers(Source::Rpcs, TEST_START) {
+        return Vec::new();
+    }
+    let newest_term = analysis
+        .leader_requests()
+        .map(|rpc| rpc.term)
+        .max()
+        .flatten();
     let mut by_follower = vec![Vec::new(); analysis.servers.count];
-    for rpc in leader_requests() {
+    for rpc in analysis.leader_requests() {
         if rpc.term == newest_term && rpc.has_reply && rpc.reply_term <= rpc.term {
             by_follower[rpc.to].push(rpc);
         }
@@ -52,7 +54,7 @@ fn rejections_until_test_end<'a>(
     is_stuck.then_some(rejections)
 }
 
-/// Returns the length of a streak of rejections, of which `recorded` are in the recording.
+/// Returns the length of a streak of RPCs, of which `recorded` are in the recording.
 pub(super) fn count_streak(analysis: &Analysis<'_>, recorded: usize) -> Count {
     analysis
         .coverage
@@ -180,11 +182,7 @@ fn find_vote_for_rival(analysis: &Analysis<'_>, append: &RaftRpc) -> Option<Cita
             && rpc.from != append.from
             && (rpc.from == follower || (rpc.to == follower && rpc.is_accepted()))
     })?;
-    Some(if vote.from == follower {
-        vote.cite_request()
-    } else {
-        vote.cite_reply()
-    })
+    Some(vote.cite_message_of(follower))
 }
 
 /// Finds a follower that keeps rejecting AppendEntries right after an entry that it has.
@@ -215,13 +213,8 @@ pub(super) fn find_follower_rejecting_matching_log(analysis: &Analysis<'_>) -> O
         {
             return None;
         }
-        let evidence = if proof.from == follower {
-            proof.cite_request()
-        } else {
-            proof.cite_reply()
-        };
         let diagnosis = diagnose_wrong_rejection(analysis, last)
-            .with_evidence(evidence.with_index(index))
+            .with_evidence(proof.cite_message_of(follower).with_index(index))
             .note(format!(
                 "it rejected {} requests in a row",
                 count_streak(analysis, rejections.len())

@@ -1,8 +1,8 @@
 //! Checkers for elections that come too soon, or for heartbeats that come too late.
 
+use super::catch_up::count_streak;
 use super::thresholds::{MAX_HEARTBEAT_INTERVAL, MIN_REPEATED_RPCS};
 use crate::analysis::citation::CitableRpc;
-use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -47,9 +47,7 @@ pub(super) fn find_hasty_elections(analysis: &Analysis<'_>) -> Option<Diagnosis>
             .lasting_until(streak.last()?.sent)
             .note(format!(
                 "it started {} elections at this pace",
-                analysis
-                    .coverage
-                    .count(Source::RaftRpcs, TEST_START, streak.len())
+                count_streak(analysis, streak.len())
             ))
             .help("set a new deadline at the start of every election")
             .help("make the election timeout several times as long as the heartbeat interval");

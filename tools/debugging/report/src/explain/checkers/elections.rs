@@ -34,14 +34,11 @@ struct IgnoredReply<'a> {
 
 /// Finds a leader that does not step down after receiving a reply with a newer term.
 pub(super) fn find_leader_ignoring_newer_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    let leader_requests = || {
-        analysis
-            .rpcs
-            .iter()
-            .filter(|rpc| rpc.is_from_leader() && rpc.sender_incarnation.is_some())
-    };
     let mut ignored_replies: BTreeMap<(usize, u64), IgnoredReply<'_>> = BTreeMap::new();
-    for rpc in leader_requests().filter(|rpc| rpc.has_reply && rpc.reply_term > rpc.term) {
+    for rpc in analysis
+        .leader_requests()
+        .filter(|rpc| rpc.has_reply && rpc.reply_term > rpc.term)
+    {
         let earliest = ignored_replies
             .entry((rpc.from, rpc.term?))
             .or_insert(IgnoredReply {
@@ -53,7 +50,7 @@ pub(super) fn find_leader_ignoring_newer_term(analysis: &Analysis<'_>) -> Option
         }
     }
     // The latest case is the most likely to explain the failure.
-    for request in leader_requests().rev() {
+    for request in analysis.leader_requests().rev() {
         let leader = request.from;
         let Some(term) = request.term else {
             continue;

@@ -85,8 +85,7 @@ fn diagnose_idle_server(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
     let was_leader = last_request.is_some_and(RaftRpc::is_from_leader);
     let was_candidate = last_request.is_some() && !was_leader;
     let cause = match last_reset {
-        Some((_, rpc)) if rpc.from == server => rpc.cite_request(),
-        Some((_, rpc)) => rpc.cite_reply(),
+        Some((_, rpc)) => rpc.cite_message_of(server),
         None => {
             let mut lives = analysis.servers.lives.iter();
             Citation::of_start(

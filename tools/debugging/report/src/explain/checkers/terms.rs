@@ -21,11 +21,10 @@ pub(super) fn find_decreasing_term(analysis: &Analysis<'_>) -> Option<Diagnosis>
             return None;
         }
         let previous = previous_states.get_mut(state.server)?.replace(state)?;
-        let incarnation = |time| analysis.incarnations.running_at(state.server, time);
-        let is_same_incarnation =
-            incarnation(state.at).is_some() && incarnation(previous.asked) == incarnation(state.at);
-        let has_decreased =
-            is_same_incarnation && previous.at <= state.asked && state.term < previous.term;
+        let incarnations = &analysis.incarnations;
+        let has_decreased = incarnations.ran_without_crash(state.server, previous.asked, state.at)
+            && previous.at <= state.asked
+            && state.term < previous.term;
         has_decreased.then(|| diagnose_decreasing_term(analysis, previous, state))
     })
 }
