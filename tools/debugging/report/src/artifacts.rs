@@ -31,12 +31,10 @@ pub fn write_artifacts_of_run(
     failure: Option<&Failure>,
     run_number: Option<u64>,
 ) -> Artifacts {
-    match try_write_artifacts(analysis, input, failure, run_number) {
-        Ok(artifacts) => artifacts,
-        Err(error) => Artifacts::NotDrawn {
-            why: format!("{error:#}"),
-        },
-    }
+    let result = try_write_artifacts(analysis, input, failure, run_number);
+    result.unwrap_or_else(|error| Artifacts::NotDrawn {
+        why: format!("{error:#}"),
+    })
 }
 
 fn try_write_artifacts(

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 /// The heading that is printed after a diagnosis if indented lines follow. Without it, they would
 /// look like part of the diagnosis.
-pub const DETAILS_HEADING: &str = "Details of the failure:";
+const DETAILS_HEADING: &str = "Details of the failure:";
 
 /// The start of the failure message of a test that exceeded its time limit.
 pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
@@ -230,17 +230,17 @@ impl Failure {
             self.appendix = join_parts(&[&self.appendix, &history.naming_advice]);
         }
         if let Some(note) = &history.note {
-            self.notes = join_parts(&[&self.notes, &wrap_line("  note: ", note)]);
+            self.add_note(&wrap_line("  note: ", note));
         }
         for summary in &history.also_seen {
-            self.notes = join_parts(&[&self.notes, &wrap_line(ALSO_SEEN_PREFIX, summary)]);
+            self.add_note(&wrap_line(ALSO_SEEN_PREFIX, summary));
         }
         match (&history.executed_code, &mut self.diagnosis) {
             (Some(ExecutedCode::OfDiagnosis(code)), Some(diagnosis)) => {
                 diagnosis.body = join_parts(&[&format_executed_code(code), &diagnosis.body]);
             }
             (Some(ExecutedCode::BeforeFailure(code)), _) => {
-                self.notes = join_parts(&[&self.notes, &format_executed_code(code)]);
+                self.add_note(&format_executed_code(code))
             }
             _ => {}
         }

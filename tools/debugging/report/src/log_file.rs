@@ -55,62 +55,51 @@ fn dropped_lines_note(count: u64, position: &str) -> String {
 /// Returns log lines for the test's operations, faults and commands, in chronological order.
 fn test_event_lines(analysis: &Analysis<'_>, input: &ReportInput<'_>) -> Vec<LogLine> {
     let mut lines = Vec::new();
+    let mut add = |at: Duration, who: LogSource, topic: &str, text: String| {
+        lines.push(LogLine {
+            at,
+            who,
+            state: None,
+            topic: topic.to_string(),
+            level: None,
+            text,
+        });
+    };
     for event in analysis.servers.lives.iter() {
+        let server = LogSource::Server(event.server);
         let text = if event.is_up { "starts" } else { "crashes" };
-        lines.push(new_log_line(
-            event.at,
-            LogSource::Server(event.server),
-            "test",
-            text.to_string(),
-        ));
+        add(event.at, server, "test", text.to_string());
     }
     for event in partition_events(&analysis.servers) {
-        lines.push(new_log_line(
-            event.at,
-            LogSource::Other,
-            "network",
-            event.description,
-        ));
+        add(event.at, LogSource::Other, "network", event.description);
     }
-    let fault_line = |at, text| new_log_line(at, LogSource::Other, "fault", text);
     for hold in list_holds(analysis) {
-        lines.push(fault_line(hold.at, hold.description));
+        add(hold.at, LogSource::Other, "fault", hold.description);
     }
     for step in analysis.steps.as_slice() {
-        if hold_duration(step).is_none() {
-            lines.extend(step.act.describe().map(|text| fault_line(step.at, text)));
+        if hold_duration(step).is_none()
+            && let Some(text) = step.act.describe()
+        {
+            add(step.at, LogSource::Other, "fault", text);
         }
     }
     for operation in &analysis.operations {
         let Invocation { who, what, at } = &operation.call;
-        let client_line =
-            |at, text| new_log_line(at, LogSource::Client(who.clone()), "operation", text);
-        lines.push(client_line(*at, format!("{who} calls {what}")));
+        let client = || LogSource::Client(who.clone());
+        add(*at, client(), "operation", format!("{who} calls {what}"));
         if let Some((_, returned_at)) = &operation.ret {
             let text = match operation.returned_value() {
                 Some(value) => format!("{who}: {what} returns {value}"),
                 None => format!("{who}: {what} returns"),
             };
-            lines.push(client_line(*returned_at, text));
+            add(*returned_at, client(), "operation", text);
         }
     }
     if let Some(commands) = &input.story.commands {
         for (at, text) in commands.all_rows() {
-            let server = LogSource::Server(commands.server);
-            lines.push(new_log_line(at, server, "decoded", text));
+            add(at, LogSource::Server(commands.server), "decoded", text);
         }
     }
     lines.sort_by_key(|line| line.at);
     lines
-}
-
-fn new_log_line(at: Duration, who: LogSource, topic: &str, text: String) -> LogLine {
-    LogLine {
-        at,
-        who,
-        state: None,
-        topic: topic.to_string(),
-        level: None,
-        text,
-    }
 }

@@ -76,14 +76,9 @@ fn render_from(
     let lines = log.lines.range(line_range).map(|(line, _)| line);
     let lines = lines.filter(|line| input.has_failed || line.at <= analysis.end);
     let rpc_table = record::with_rpcs(|rpcs, _| {
-        if analysis.out_of_scope.is_some() {
-            return RpcTable::new(
-                &record::RecordedRpcs::default(),
-                analysis,
-                focus_time,
-                Duration::ZERO,
-            );
-        }
+        let no_rpcs = record::RecordedRpcs::default();
+        let is_in_scope = analysis.out_of_scope.is_none();
+        let rpcs = if is_in_scope { &*rpcs } else { &no_rpcs };
         let mut table = RpcTable::new(rpcs, analysis, focus_time, start.unwrap_or_default());
         if input.is_for_play() {
             table.add_request_names(rpcs);

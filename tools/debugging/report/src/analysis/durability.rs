@@ -1,7 +1,7 @@
 //! Infers what each server promised to the others, and must therefore remember after a crash.
 //!
-//! The hunt's persistence audit compares these promises with the persisted state. Only the `judge`
-//! crate uses this module. Its tests run as part of `report`.
+//! The hunt's persistence audit compares these promises with the persisted state. Only the
+//! `optimized-checkers` crate uses this module. Its tests run as part of `report`.
 
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
@@ -302,7 +302,7 @@ impl<'a, 'rpc> PromiseTracker<'a, 'rpc> {
         // A stalled handler may reply after a newer leader has already overwritten the entry.
         let lapses_at = self
             .analysis
-            .earliest_possible_overwrite(self.server, entry);
+            .earliest_overwrite(self.server, entry, u64::MAX);
         if lapses_at.is_some_and(|lapse| lapse <= entry.proof.at) {
             return;
         }

@@ -63,24 +63,17 @@ pub(super) fn collect_role_changes(recording: &Recording, facts: &[Fact<'_>]) ->
 
 /// Tracks the most recent term and role of one server.
 #[derive(Clone, Default)]
-struct RoleTracker {
+struct RoleTracker<'a> {
     highest_term: u64,
-    current: Option<TrackedRole>,
+    /// The fact that showed the server's current term and role.
+    current: Option<Fact<'a>>,
     has_polling_stopped: bool,
     /// Whether the role has been unknown since polling stopped. If so, the next fact that confirms
     /// the old role is reported like a change.
     needs_confirmation: bool,
 }
 
-/// The role that one incarnation of a server has in a term.
-#[derive(Clone, Copy)]
-struct TrackedRole {
-    incarnation: usize,
-    term: u64,
-    role: Role,
-}
-
-impl RoleTracker {
+impl<'a> RoleTracker<'a> {
     fn note_polling_stopped(&mut self) {
         if !self.has_polling_stopped {
             self.has_polling_stopped = true;
@@ -93,17 +86,12 @@ impl RoleTracker {
     /// A fact is ignored if it is less specific than the known role, or if it comes from a message
     /// that a stalled thread prepared in an earlier term or role. Within a term, a server can
     /// become a leader or a follower, but it cannot become a candidate again.
-    fn update(&mut self, fact: &Fact<'_>) -> Option<Role> {
-        let &Fact {
-            incarnation,
-            term,
-            role,
-            ..
-        } = fact;
+    fn update(&mut self, fact: &Fact<'a>) -> Option<Role> {
+        let &Fact { term, role, .. } = fact;
         let is_from_get_state = fact.source.is_none();
         let old_role = self
             .current
-            .filter(|current| current.incarnation == incarnation && current.term == term)
+            .filter(|current| current.incarnation == fact.incarnation && current.term == term)
             .map(|current| current.role);
         let is_change = match (old_role, role) {
             (None, _) => {
@@ -117,11 +105,7 @@ impl RoleTracker {
             (Some(old), Role::NonLeader) => old == Role::Leader && is_from_get_state,
         };
         if is_change {
-            self.current = Some(TrackedRole {
-                incarnation,
-                term,
-                role,
-            });
+            self.current = Some(*fact);
             self.highest_term = self.highest_term.max(term);
             self.needs_confirmation = false;
             return Some(role);

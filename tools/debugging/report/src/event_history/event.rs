@@ -6,7 +6,7 @@ use record::{CallSite, Focus};
 use std::time::Duration;
 
 /// A line of the event history. A diagnosis cannot contain one, so a checker cannot write one.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Event {
     pub(crate) at: Duration,
     /// When the event's effect ended, for example because a partition healed. An event whose
@@ -46,7 +46,7 @@ pub(crate) struct Event {
 
 /// Links an event to an item on the timeline. The failure report selects the item of this kind that
 /// is closest to the event's time.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum Anchor {
     /// An operation, a command event or a server.
     Focus(Focus),
@@ -63,6 +63,7 @@ pub(crate) enum Anchor {
     /// The request or the reply of RPC `number`.
     Rpc { number: usize, is_reply: bool },
     /// A partition, or another fault or a note that concerns several servers.
+    #[default]
     Cluster,
     /// A change in the network's reliability.
     Network,
@@ -75,21 +76,8 @@ impl Event {
             at,
             until: Duration::MAX,
             description: description.into(),
-            entries: Vec::new(),
-            summary: None,
             anchor,
-            server: None,
-            index: None,
-            is_evidence: false,
-            is_pinned: false,
-            is_healthy: false,
-            is_cut: false,
-            is_cause: false,
-            handled_rpc: None,
-            called_function: None,
-            call_site: None,
-            other_call_sites: Vec::new(),
-            source_locations: Vec::new(),
+            ..Event::default()
         }
     }
 

@@ -228,11 +228,7 @@ impl Group {
 }
 
 /// Creates the row for `members`, of which `summary` is true. It has the time of the last one.
-pub(super) fn merge_events(
-    summary: Summary,
-    count: Count,
-    mut members: Vec<Event>,
-) -> Option<Event> {
+fn merge_events(summary: Summary, count: Count, mut members: Vec<Event>) -> Option<Event> {
     let since = format_time(members.first()?.at);
     let entries = members.iter().flat_map(|member| &member.entries);
     let entries = entries.copied().collect();

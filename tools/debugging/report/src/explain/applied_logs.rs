@@ -38,8 +38,9 @@ pub(crate) struct AppliedLogs<'a> {
     /// their snapshots with labgob, or have taken none.
     pub(crate) are_snapshots_visible: bool,
     pub(crate) sent: SentLog,
-    /// Whether every command is known to have been applied in log order.
-    is_order_verified: bool,
+    /// Whether all servers applied the same commands in the same order, and continued at the right
+    /// entry after each snapshot. It is false if that is unknown.
+    pub(crate) are_known_identical: bool,
 }
 
 impl<'a> AppliedLogs<'a> {
@@ -87,7 +88,7 @@ impl<'a> AppliedLogs<'a> {
             });
         let first_divergence = comparison.find_divergence();
         let mut logs = AppliedLogs {
-            is_order_verified: !sent.copies.is_empty()
+            are_known_identical: !sent.copies.is_empty()
                 && !commands.is_empty()
                 && unverified_steps.is_empty()
                 && first_divergence.is_none(),
@@ -128,12 +129,6 @@ impl<'a> AppliedLogs<'a> {
         let known = FastHashSet::from_iter(earlier.map(|event| event.thread));
         turns.retain(|e| !known.contains(&e.thread) || self.sent.first_sent(e.digest) > start);
         turns.iter().all(|event| event.thread == turns[0].thread)
-    }
-
-    /// Whether all servers applied the same commands in the same order, and continued at the right
-    /// entry after each snapshot. The result is false if that is unknown.
-    pub(crate) fn are_known_identical(&self) -> bool {
-        self.is_order_verified
     }
 
     /// Iterates over the commands that `server` applied.

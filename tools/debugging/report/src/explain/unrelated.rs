@@ -41,7 +41,7 @@ pub(super) fn is_unrelated(
         Relevance::Harmless | Relevance::Unknown => {}
     }
     // If the services disagree about an entry, any earlier violation may have caused that.
-    if analysis.has_service() && !analysis.applied_logs().are_known_identical() {
+    if analysis.has_service() && !analysis.applied_logs().are_known_identical {
         return false;
     }
     let Some(proved_at) = violation.proved_at() else {

@@ -84,7 +84,7 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
                 if survives_restarts
                     && let Some(entry) = self.last_entry_proved_by(proof)
                     && self
-                        .earliest_overwrite_up_to(server, &entry, newest_term)
+                        .earliest_overwrite(server, &entry, newest_term)
                         .is_none_or(|overwritten| until < overwritten)
                 {
                     return Some(entry);
@@ -120,18 +120,9 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
         })
     }
 
-    /// Returns the earliest time at which a newer leader may have replaced `entry` in the log of
-    /// `server`.
-    pub(crate) fn earliest_possible_overwrite(
-        &self,
-        server: usize,
-        entry: &RequiredEntry<'_>,
-    ) -> Option<Duration> {
-        self.earliest_overwrite_up_to(server, entry, u64::MAX)
-    }
-
-    /// Like [`Self::earliest_possible_overwrite`], for the leaders up to `max_term`.
-    fn earliest_overwrite_up_to(
+    /// Returns the earliest time at which a newer leader, of a term up to `max_term`, may have
+    /// replaced `entry` in the log of `server`.
+    pub(crate) fn earliest_overwrite(
         &self,
         server: usize,
         entry: &RequiredEntry<'_>,

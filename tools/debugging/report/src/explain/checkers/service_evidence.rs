@@ -61,7 +61,7 @@ impl ServiceAnalysis<'_, '_> {
     /// servers applied the same log. This assumes that the safety checkers found nothing that
     /// concerns the failure, which is true whenever the service's checkers run.
     pub(super) fn is_raft_verified(&self) -> bool {
-        self.covers(Source::Rpcs, TEST_START) && self.applied_logs().are_known_identical()
+        self.covers(Source::Rpcs, TEST_START) && self.applied_logs().are_known_identical
     }
 
     /// Whether the reply that completed `attempt` is known to report success. That a clerk returned
