@@ -2,8 +2,11 @@
 //! compares the result with the original values.
 
 use super::raft_model::{InjectedBug, run_model};
-use super::renamed::rename_fields;
-use super::wire_formats::{EncodedRpc, FORMATS, WireFormat, encode, encode_with_unfamiliar_fields};
+use super::renamed::{Renamed, rename_fields};
+use super::wire_formats::{
+    EncodedRpc, FORMATS, WireFormat, encode, encode_figure_2, encode_with_unfamiliar_fields,
+    encode_with_unfamiliar_names, message,
+};
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::decode::{appended_entries, decode_rpcs};
 use crate::analysis::inference::Analysis;
@@ -62,9 +65,21 @@ fn encode_and_decode(truth: &Recording, format: impl Fn(&RaftRpc) -> EncodedRpc)
     )
 }
 
+/// Like [`encode_and_decode`], with the first name in `rename` replaced by the second.
+fn decode_renamed(
+    truth: &Recording,
+    rename: (&'static str, &'static str),
+    format: impl Fn(&RaftRpc) -> EncodedRpc,
+) -> Recording {
+    rename_fields(&[rename]);
+    let read = encode_and_decode(truth, format);
+    rename_fields(&[]);
+    read
+}
+
 /// Encodes the request of `rpc` with Figure 2's names, and replaces its reply with `reply`.
 fn encode_with_reply<R: Serialize + DeserializeOwned>(rpc: &RaftRpc, reply: &R) -> EncodedRpc {
-    let mut encoded = FORMATS[0].1(rpc);
+    let mut encoded = encode_figure_2(rpc);
     encoded.describers.reply = Describer::for_type::<R>();
     encoded.reply = labgob::encode(reply).unwrap();
     encoded
@@ -171,19 +186,16 @@ fn a_renamed_field_that_costs_a_diagnosis_is_named_in_the_advice() {
         "last_included_term",
         "success",
     ];
-    let (_, figure_2) = FORMATS[0];
     let mut problems = Vec::new();
     let mut advice_count = 0;
     for (seed, bug) in (0..600).zip(InjectedBug::ALL.into_iter().cycle()) {
         let truth = run_model(seed, Some(bug));
         // Following the advice leads back to this format.
-        if diagnosing_checker_name(&encode_and_decode(&truth, figure_2)).is_none() {
+        if diagnosing_checker_name(&encode_and_decode(&truth, encode_figure_2)).is_none() {
             continue;
         }
         for field in fields {
-            rename_fields(&[(field, PLACEHOLDER_FIELD_NAME)]);
-            let read = encode_and_decode(&truth, figure_2);
-            rename_fields(&[]);
+            let read = decode_renamed(&truth, (field, PLACEHOLDER_FIELD_NAME), encode_figure_2);
             if diagnosing_checker_name(&read).is_some() {
                 continue;
             }
@@ -228,22 +240,16 @@ fn vote_index_is_unknown_until_an_election_shows_its_base() {
 
 #[test]
 fn optional_pair_is_read_in_a_run_with_only_one_entry() {
-    #[derive(Serialize, Deserialize)]
-    struct Args {
-        term: u64,
-        prev: Option<(u64, u64)>,
-        entries: Vec<(u64, String)>,
-    }
     for (term, is_term_first) in [(1, false), (1, true), (2, false), (2, true)] {
         let truth = recording_from_script(&format!(
             "5 0>1 append {term} 0/0 [{term}:a] yes; 10 0>1 append {term} 1/{term} yes"
         ));
         let first_entry = if is_term_first { (term, 0) } else { (0, term) };
         let read = encode_and_decode(&truth, |rpc| {
-            let args = Args {
-                term,
-                prev: (rpc.index == Some(1)).then_some(first_entry),
-                entries: vec![(term, "a".to_string()); rpc.entries.len()],
+            let args = message! {
+                term: u64 = term,
+                prev: Option<(u64, u64)> = (rpc.index == Some(1)).then_some(first_entry),
+                entries: Vec<(u64, String)> = vec![(term, "a".to_string()); rpc.entries.len()],
             };
             encode("Raft.AppendEntries", &args, &())
         });
@@ -266,19 +272,16 @@ fn a_snapshot_between_two_requests_does_not_shift_the_indexes() {
     }
 }
 
-/// Encodes and decodes a run in which server 0 sends a single request with the given fields.
-macro_rules! decode_single_request {
-    ($method:literal, $($name:ident: $type:ty = $value:expr,)*) => {{
-        #[derive(Serialize, Deserialize)]
-        struct Args { $($name: $type),* }
-        let truth = recording_from_script("1 0>1 vote 3 0/0 yes");
-        encode_and_decode(&truth, |_| encode($method, &Args { $($name: $value),* }, &()))
-    }};
+/// Encodes and decodes a run in which server 0 sends a single request.
+fn decode_request<A: Serialize + DeserializeOwned>(method: &'static str, args: &A) -> Recording {
+    let truth = recording_from_script("1 0>1 vote 3 0/0 yes");
+    encode_and_decode(&truth, |_| encode(method, args, &()))
 }
 
 #[test]
 fn advice_names_the_field_and_following_it_restores_the_value() {
-    let before = decode_single_request!("Raft.RequestVote", era: u64 = 3, candidate_id: u64 = 0,);
+    let args = message! { era: u64 = 3, candidate_id: u64 = 0 };
+    let before = decode_request("Raft.RequestVote", &args);
     let advice: Vec<String> = before.gaps.iter().map(ToString::to_string).collect();
     assert_eq!(
         advice,
@@ -288,7 +291,8 @@ fn advice_names_the_field_and_following_it_restores_the_value() {
              request its own method"
         ]
     );
-    let before = decode_single_request!("Raft.AppendEntries", era: u64 = 3, leader_id: u64 = 0,);
+    let args = message! { era: u64 = 3, leader_id: u64 = 0 };
+    let before = decode_request("Raft.AppendEntries", &args);
     assert_eq!(
         before.gaps[0].to_string(),
         "No field of Raft.AppendEntries is known to be its `term`. If `era` holds it, send it in \
@@ -299,18 +303,19 @@ fn advice_names_the_field_and_following_it_restores_the_value() {
             .to_string()
             .ends_with("a `bool` named `success`")
     );
-    let after = decode_single_request!("Raft.AppendEntries", term: u64 = 3, leader_id: u64 = 0,);
+    let args = message! { term: u64 = 3, leader_id: u64 = 0 };
+    let after = decode_request("Raft.AppendEntries", &args);
     assert_eq!((after.rpcs[0].term, after.gaps.len()), (Some(3), 2));
 }
 
 #[test]
 fn entries_encoded_as_bytes_are_not_read_as_terms() {
-    let read = decode_single_request! {
-        "Raft.AppendEntries",
+    let args = message! {
         term: u64 = 3,
         prev_log_index: u64 = 0,
         entries: Vec<u8> = vec![9, 8, 7],
     };
+    let read = decode_request("Raft.AppendEntries", &args);
     assert_eq!(
         (read.rpcs[0].index, read.rpcs[0].last_index()),
         (Some(0), None)
@@ -320,32 +325,24 @@ fn entries_encoded_as_bytes_are_not_read_as_terms() {
 
 #[test]
 fn request_with_a_heartbeat_flag_has_no_known_index() {
-    let read = decode_single_request! {
-        "Raft.AppendEntries",
+    let args = message! {
         term: u64 = 3,
         prev_log_index: u64 = 0,
         is_heartbeat: bool = true,
     };
+    let read = decode_request("Raft.AppendEntries", &args);
     assert_eq!((read.rpcs[0].term, read.rpcs[0].index), (Some(3), None));
 }
 
 #[test]
 fn a_request_counts_as_converted_unless_each_field_has_the_number_that_was_read() {
     fn read<T: Serialize + DeserializeOwned>(prev_log_term: T) -> RaftRpc {
-        #[derive(Serialize, Deserialize)]
-        struct Args<T> {
-            term: u64,
-            prev_log_index: u64,
-            prev_log_term: T,
-        }
-        let args = Args {
-            term: 3,
-            prev_log_index: 0,
-            prev_log_term,
+        let args = message! { <T>
+            term: u64 = 3,
+            prev_log_index: u64 = 0,
+            prev_log_term: Index = prev_log_term,
         };
-        let truth = recording_from_script("1 0>1 append 3 0/0 yes");
-        let format = |_: &RaftRpc| encode("Raft.AppendEntries", &args, &());
-        encode_and_decode(&truth, format).rpcs.remove(0)
+        decode_request("Raft.AppendEntries", &args).rpcs.remove(0)
     }
     for rpc in [read(0_i64), read(Some(0_u64))] {
         assert_eq!(
@@ -365,40 +362,37 @@ fn a_request_counts_as_converted_unless_each_field_has_the_number_that_was_read(
 
 #[test]
 fn vote_request_with_an_unexplained_field_has_unknown_kind() {
-    let read = decode_single_request! {
-        "Raft.RequestVote",
+    let args = message! {
         term: u64 = 3,
         last_log_index: u64 = 7,
         message_type: u64 = 1,
     };
+    let read = decode_request("Raft.RequestVote", &args);
     assert_eq!(read.rpcs[0].kind, RpcKind::Unknown);
 }
 
 #[test]
 fn vote_stays_unknown_if_a_pre_vote_looks_the_same() {
-    let (_, own_names) = FORMATS[6];
     let truth = run_model(2, None);
-    assert!(
-        encode_and_decode(&truth, own_names)
-            .rpcs
-            .iter()
-            .any(|rpc| rpc.kind == RpcKind::Vote)
-    );
-    let with_unnamed_pre_vote = |rpc: &RaftRpc| match own_names(rpc) {
+    let has_vote = |read: Recording| read.rpcs.iter().any(|rpc| rpc.kind == RpcKind::Vote);
+    assert!(has_vote(encode_and_decode(
+        &truth,
+        encode_with_unfamiliar_names
+    )));
+    let with_unnamed_pre_vote = |rpc: &RaftRpc| match encode_with_unfamiliar_names(rpc) {
         encoded if rpc.kind == RpcKind::Vote && rpc.number.is_multiple_of(2) => EncodedRpc {
             method: "Raft.Ask",
             ..encoded
         },
         encoded => encoded,
     };
-    let read = encode_and_decode(&truth, with_unnamed_pre_vote);
-    assert!(read.rpcs.iter().all(|rpc| rpc.kind != RpcKind::Vote));
+    assert!(!has_vote(encode_and_decode(&truth, with_unnamed_pre_vote)));
 }
 
 #[test]
 fn vote_with_own_names_can_be_forged_for_a_rival() {
     let truth = run_model(1, None);
-    let recorded = record_in_format(&truth, FORMATS[6].1);
+    let recorded = record_in_format(&truth, encode_with_unfamiliar_names);
     let decoded = decode_rpcs(&recorded, &truth.servers, false);
     let vote = decoded
         .rpcs
@@ -420,52 +414,37 @@ fn vote_with_own_names_can_be_forged_for_a_rival() {
         from: rival,
         ..truth.rpcs[vote.number].clone()
     };
-    assert_eq!(forged, Some(FORMATS[6].1(&expected).args));
+    assert_eq!(forged, Some(encode_with_unfamiliar_names(&expected).args));
 }
 
 #[test]
 fn snapshot_field_that_may_be_a_length_stays_unknown() {
-    #[derive(Serialize, Deserialize)]
-    struct Snapshot {
-        term: u64,
-        covered: u64,
-        last_term: u64,
-        data: Bytes,
-    }
     // The leader continues one entry after the snapshot, as it would if `covered` were an index.
     let truth = recording_from_script(
         "1 0>1 append 2 0/0 [1,2] yes; 5 0>2 snapshot 2 1/1 yes; 10 0>2 append 2 2/2 yes",
     );
-    let snapshot = Snapshot {
-        term: 2,
-        covered: 1,
-        last_term: 1,
-        data: Bytes::default(),
+    let snapshot = message! {
+        term: u64 = 2,
+        covered: u64 = 1,
+        last_term: u64 = 1,
+        data: Bytes = Bytes::default(),
     };
     let (_, minus_one) = FORMATS[1];
-    let with_commit = |rpc: &RaftRpc| RaftRpc {
-        commit: Some(0),
-        ..rpc.clone()
-    };
     let read = encode_and_decode(&truth, |rpc| match rpc.kind {
         RpcKind::Snapshot => encode("Raft.InstallSnapshot", &snapshot, &()),
-        _ => minus_one(&with_commit(rpc)),
+        _ => minus_one(rpc),
     });
     assert_eq!((read.rpcs[2].index, read.rpcs[1].index), (Some(2), None));
 }
 
 #[test]
 fn appended_entries_goes_by_names() {
-    #[derive(Serialize, Deserialize)]
-    struct Args {
-        prev_log_index: u64,
-        entries: Vec<(u64, String)>,
-    }
-    let args = Args {
-        prev_log_index: 7,
-        entries: vec![(3, "x".to_string())],
+    let args = message! {
+        prev_log_index: u64 = 7,
+        entries: Vec<(u64, String)> = vec![(3, "x".to_string())],
     };
-    let fields = Describer::for_type::<Args>().fields(&labgob::encode(&args).unwrap());
+    let encoded = encode("Raft.AppendEntries", &args, &());
+    let fields = encoded.describers.args.fields(&encoded.args);
     assert_eq!(
         appended_entries("Raft.AppendEntries", fields.clone()),
         (1, 8)
@@ -479,7 +458,7 @@ fn term_that_always_equals_the_senders_number_is_still_found() {
         "1 1>0 vote 1 0/0 yes; 4 state 1 1 leader; 5 1>0 append 1 0/0 yes; \
          14 state 2 2 leader; 15 2>0 append 2 0/0 yes",
     );
-    let read = encode_and_decode(&truth, FORMATS[6].1);
+    let read = encode_and_decode(&truth, encode_with_unfamiliar_names);
     assert_eq!(
         (read.rpcs[2].kind, read.rpcs[2].term),
         (RpcKind::Append, Some(2))
@@ -508,7 +487,7 @@ fn late_vote_requests_do_not_shift_the_indexes() {
         "{TWO_TERM_SCRIPT}; 30 1>2 append 3 3/2 [3:d] yes; 40 1>0 vote 3 4/3 no; \
          41*40+1 0>2 vote 4++ 3/2 no; 90 1>2 vote 3 4/3 no"
     ));
-    let read = encode_and_decode(&truth, FORMATS[0].1);
+    let read = encode_and_decode(&truth, encode_figure_2);
     assert_eq!(read.rpcs[3].index, Some(3));
 }
 
@@ -521,7 +500,7 @@ fn snapshot_of_an_unrecorded_entry_is_not_read_as_another_entry() {
     ));
     let read = encode_and_decode(&truth, |rpc| match rpc.kind {
         RpcKind::Snapshot => encode_with_unfamiliar_fields(rpc),
-        _ => FORMATS[0].1(rpc),
+        _ => encode_figure_2(rpc),
     });
     assert!(!read.rpcs[0].has_all_entries());
     assert_eq!(read.rpcs[1].index, None);
@@ -529,19 +508,14 @@ fn snapshot_of_an_unrecorded_entry_is_not_read_as_another_entry() {
 
 #[test]
 fn two_fields_that_may_be_the_repliers_term_must_agree() {
-    #[derive(Serialize, Deserialize)]
-    struct Reply {
-        conflict_epoch: u64,
-        epoch: u64,
-    }
     // Server 1 reaches term 4 between two calls of `get_state()`.
     let truth = recording_from_script(
         "5 state 1 3; 10 2>1 append 3 4/1 no; 20 2>1 append 3 5/1 no @4; 30 state 1 4",
     );
     let read = encode_and_decode(&truth, |rpc| {
-        let reply = Reply {
-            conflict_epoch: 3,
-            epoch: rpc.reply_term.unwrap(),
+        let reply = message! {
+            conflict_epoch: u64 = 3,
+            epoch: u64 = rpc.reply_term.unwrap(),
         };
         encode_with_reply(rpc, &reply)
     });
@@ -569,39 +543,32 @@ fn snapshot_index_is_not_taken_for_a_term_that_equals_the_leaders_number() {
 
 #[test]
 fn candidate_with_any_name_is_found_although_only_one_server_campaigned() {
-    let read = decode_single_request! {
-        "Raft.RequestVote",
+    let args = message! {
         who: u64 = 0,
         term: u64 = 3,
         newest_term: u64 = 2,
         newest_idx: u64 = 7,
     };
+    let read = decode_request("Raft.RequestVote", &args);
     assert_eq!(read.rpcs[0].kind, RpcKind::Vote);
 }
 
 #[test]
 fn candidates_number_is_not_taken_for_its_last_term() {
-    #[derive(Serialize, Deserialize)]
-    struct Args {
-        era: u64,
-        who: usize,
-        tail: u64,
-        tail_era: u64,
-    }
     let truth = recording_from_script(
         "1 0>1 vote 1 0/0 yes; 4 state 0 1 leader; 5 start 0 1 x 1; 6 0>1 append 1 0/0 [1] yes; \
          20 1>0 vote 5 1/1 yes; 24 state 1 5 leader; 25 start 1 2 y 5; 26 1>0 append 5 1/1 [5] yes",
     );
     let read = encode_and_decode(&truth, |rpc| {
         if rpc.kind != RpcKind::Vote {
-            return FORMATS[0].1(rpc);
+            return encode_figure_2(rpc);
         }
         // The bug is that a candidate sends its current term as its last term.
-        let args = Args {
-            era: rpc.term.unwrap(),
-            who: rpc.from,
-            tail: rpc.index.unwrap(),
-            tail_era: rpc.term.unwrap(),
+        let args = message! {
+            era: u64 = rpc.term.unwrap(),
+            who: usize = rpc.from,
+            tail: u64 = rpc.index.unwrap(),
+            tail_era: u64 = rpc.term.unwrap(),
         };
         encode("Raft.RequestVote", &args, &true)
     });
@@ -615,26 +582,17 @@ fn repliers_number_is_not_taken_for_its_term() {
         "5 state 2 1; 10 0>2 snapshot 1 5/1 yes; 25 state 2 2; 30 1>2 snapshot 2 6/1 yes; \
          40 state 2 2",
     );
-    macro_rules! assert_terms_are_read {
-        ($number:ident) => {{
-            #[derive(Serialize, Deserialize)]
-            struct Reply {
-                $number: usize,
-                sender_term: u64,
-            }
-            let read = encode_and_decode(&truth, |rpc| {
-                let reply = Reply {
-                    $number: rpc.to,
-                    sender_term: rpc.reply_term.unwrap(),
-                };
-                encode_with_reply(rpc, &reply)
-            });
-            let terms: Vec<_> = read.rpcs.iter().map(|rpc| rpc.reply_term).collect();
-            assert_eq!(terms, [Some(1), Some(2)], stringify!($number));
-        }};
+    for name in ["sender_id", "who"] {
+        let read = decode_renamed(&truth, ("number", name), |rpc| {
+            let reply = message! {
+                number: usize = rpc.to,
+                sender_term: u64 = rpc.reply_term.unwrap(),
+            };
+            encode_with_reply(rpc, &reply)
+        });
+        let terms: Vec<_> = read.rpcs.iter().map(|rpc| rpc.reply_term).collect();
+        assert_eq!(terms, [Some(1), Some(2)], "{name}");
     }
-    assert_terms_are_read!(sender_id);
-    assert_terms_are_read!(who);
 }
 
 #[test]
@@ -655,19 +613,14 @@ fn index_that_equals_a_later_term_is_not_taken_for_the_repliers_term() {
 
 #[test]
 fn a_reply_is_no_acceptance_if_the_leader_advances_only_after_another() {
-    #[derive(Serialize, Deserialize)]
-    struct Reply {
-        term: u64,
-        fits: bool,
-    }
     // A bug makes server 2 reject a request that any log matches, and the leader repeats it.
     let truth = recording_from_script(
         "10 0>1 append 1 0/0 [1] yes; 20 0>1 append 1 1/1 [1] yes; 30 0>1 append 1 2/1 yes; \
          40*30+100 0>2 append 1 0/0 [1] no",
     );
     let read = encode_and_decode(&truth, |rpc| {
-        let fits = rpc.is_accepted();
-        encode_with_reply(rpc, &Reply { term: 1, fits })
+        let reply = message! { term: u64 = 1, fits: bool = rpc.is_accepted() };
+        encode_with_reply(rpc, &reply)
     });
     assert_eq!(read.rpcs[0].is_granted, None);
     assert_eq!(read.rpcs[3].is_granted, None);
@@ -685,7 +638,7 @@ fn variant_name_gives_the_verdict_if_the_leader_never_reacts_to_it() {
             }
             let read = encode_and_decode(&truth, |rpc| match rpc.kind {
                 RpcKind::Append => encode_with_reply(rpc, &Reply::$variant { hint: 2 }),
-                _ => FORMATS[0].1(rpc),
+                _ => encode_figure_2(rpc),
             });
             assert_eq!(read.rpcs[1].is_granted, $expected, stringify!($variant));
         })*};
@@ -695,47 +648,30 @@ fn variant_name_gives_the_verdict_if_the_leader_never_reacts_to_it() {
     assert_verdicts!(NoConflict, NoGap, Consistent, Done, Ok, Matched => None);
 }
 
-#[derive(Serialize, Deserialize)]
-struct AppendArgs {
-    term: u64,
-    prev_log_index: u64,
-    prev_log_term: u64,
-    entries: Vec<(u64, Bytes)>,
-}
-
-/// Encodes AppendEntries with one entry, whose command is `command`.
-fn encode_append<R>(rpc: &RaftRpc, command: &[u8], reply: &R) -> EncodedRpc
-where
-    R: Serialize + DeserializeOwned,
-{
-    let args = AppendArgs {
-        term: rpc.term.unwrap(),
-        prev_log_index: rpc.index.unwrap(),
-        prev_log_term: rpc.index_term.unwrap(),
-        entries: vec![(rpc.term.unwrap(), command.to_vec().into())],
+/// Encodes AppendEntries with one entry, whose command is "put".
+fn encode_append<R: Serialize + DeserializeOwned>(rpc: &RaftRpc, reply: &R) -> EncodedRpc {
+    let args = message! {
+        term: u64 = rpc.term.unwrap(),
+        prev_log_index: u64 = rpc.index.unwrap(),
+        prev_log_term: u64 = rpc.index_term.unwrap(),
+        entries: Vec<(u64, Bytes)> = vec![(rpc.term.unwrap(), b"put".to_vec().into())],
     };
     encode("Raft.AppendEntries", &args, reply)
 }
 
 #[test]
 fn an_extra_rpc_is_ignored_only_if_it_forwards_a_command() {
-    #[derive(Serialize, Deserialize)]
-    struct Propose {
-        from: usize,
-        round: Option<u64>,
-        data: Bytes,
-    }
     let truth = recording_from_script("1 1>0 vote 2 0/0 yes; 5 0>1 append 2 0/0 [2] yes");
     let is_checked = |data: &[u8], round: Option<u64>, reply: Option<u64>| {
         let data = Bytes::from(data.to_vec());
         let format = |rpc: &RaftRpc| match (rpc.kind, round) {
-            (RpcKind::Append, _) => encode_append(rpc, b"put", &true),
+            (RpcKind::Append, _) => encode_append(rpc, &true),
             (_, None) => encode("Raft.Propose", &(data.clone(),), &reply),
             (_, Some(_)) => {
-                let args = Propose {
-                    from: rpc.from,
-                    round,
-                    data: data.clone(),
+                let args = message! {
+                    from: usize = rpc.from,
+                    round: Option<u64> = round,
+                    data: Bytes = data.clone(),
                 };
                 encode("Raft.Propose", &args, &reply)
             }
@@ -751,30 +687,14 @@ fn an_extra_rpc_is_ignored_only_if_it_forwards_a_command() {
 
 #[test]
 fn an_unknown_rpc_does_not_hide_a_double_vote_among_named_rpcs() {
-    #[derive(Serialize, Deserialize)]
-    struct VoteArgs {
-        term: u64,
-        candidate_id: usize,
-    }
-    #[derive(Serialize, Deserialize)]
-    struct VoteReply {
-        term: u64,
-        vote_granted: bool,
-    }
     let truth = recording_from_script(
         "1 0>1 vote 2 0/0 yes; 5 2>1 vote 2 0/0 yes; 6 state 0 2; 7 state 2 2; \
          9 0>1 append 2 0/0 yes",
     );
     let decode = |vote_method| {
         encode_and_decode(&truth, |rpc| {
-            let args = VoteArgs {
-                term: 2,
-                candidate_id: rpc.from,
-            };
-            let reply = VoteReply {
-                term: 2,
-                vote_granted: true,
-            };
+            let args = message! { term: u64 = 2, candidate_id: usize = rpc.from };
+            let reply = message! { term: u64 = 2, vote_granted: bool = true };
             match rpc.kind {
                 RpcKind::Vote => encode(vote_method, &args, &reply),
                 _ => encode("Raft.Gossip", &(77_u64, 88_u64), &()),
@@ -783,7 +703,7 @@ fn an_unknown_rpc_does_not_hide_a_double_vote_among_named_rpcs() {
     };
     let named = decode("Raft.RequestVote");
     assert!(!named.covers(Source::RaftRpcs, TEST_START) && named.can_prove_violations);
-    assert!(first_safety_violation(&CheckerInput::new(&Analysis::new(&named))).is_some());
+    assert!(diagnosing_checker_name(&named).is_some());
     // This could be a Pre-Vote, which a server may grant to several candidates.
     let inferred = decode("Raft.AskVote");
     assert_eq!(inferred.rpcs[0].kind, RpcKind::Vote);
@@ -792,21 +712,15 @@ fn an_unknown_rpc_does_not_hide_a_double_vote_among_named_rpcs() {
 
 #[test]
 fn a_reply_that_reports_index_0_confirms_no_entry() {
-    #[derive(Serialize, Deserialize)]
-    struct Reply {
-        term: u64,
-        success: bool,
-        match_index: u64,
-    }
     let truth = recording_from_script("1 0>1 append 2 0/0 [2] yes; 5 0>1 append 2 1/2 [2] yes");
     // This follower confirms an entry only in its next reply, once the entry is on its disk.
     let read = encode_and_decode(&truth, |rpc| {
-        let reply = Reply {
-            term: 2,
-            success: true,
-            match_index: rpc.index.unwrap(),
+        let reply = message! {
+            term: u64 = 2,
+            success: bool = true,
+            match_index: u64 = rpc.index.unwrap(),
         };
-        encode_append(rpc, b"put", &reply)
+        encode_append(rpc, &reply)
     });
     assert_eq!(read.rpcs[0].confirmed_index(), Some(0));
 }
@@ -814,39 +728,17 @@ fn a_reply_that_reports_index_0_confirms_no_entry() {
 #[test]
 fn an_index_in_a_reply_limits_what_it_confirms_whatever_its_name() {
     let truth = recording_from_script("1 0>1 append 2 0/0 [2,2,2,2,2] yes");
-    macro_rules! assert_limits {
-        ($name:ident) => {{
-            #[derive(Serialize, Deserialize)]
-            struct Reply {
-                term: u64,
-                success: bool,
-                $name: Option<u64>,
-            }
-            let reply = Reply {
-                term: 2,
-                success: true,
-                $name: Some(3),
-            };
-            let read = encode_and_decode(&truth, |rpc| encode_with_reply(rpc, &reply));
-            assert!(
-                read.rpcs[0].confirmed_index().unwrap() <= 3,
-                stringify!($name)
-            );
-        }};
+    let reply = message! { term: u64 = 2, success: bool = true, limit: Option<u64> = Some(3) };
+    for name in ["match_index", "commit_index", "term_end_index", "result"] {
+        let read = decode_renamed(&truth, ("limit", name), |rpc| {
+            encode_with_reply(rpc, &reply)
+        });
+        assert!(read.rpcs[0].confirmed_index().unwrap() <= 3, "{name}");
     }
-    assert_limits!(match_index);
-    assert_limits!(commit_index);
-    assert_limits!(term_end_index);
-    assert_limits!(result);
 }
 
 #[test]
 fn a_type_that_candidates_or_followers_send_is_not_append_entries() {
-    #[derive(Serialize, Deserialize)]
-    struct Message {
-        term: u64,
-        entries: Vec<(u64, String)>,
-    }
     let led = "4 state 0 7 leader; 5 0>1 append 7 0/0 yes; 5 0>2 append 7 0/0 yes";
     // Server 1 may be a second leader, or may be responding.
     let ambiguous = "1 0>1 vote 7 0/0 yes; 8 1>0 append 7 0/0 yes";
@@ -861,10 +753,11 @@ fn a_type_that_candidates_or_followers_send_is_not_append_entries() {
     ] {
         let truth = recording_from_script(&format!("{others}; {led}"));
         let read = encode_and_decode(&truth, |rpc| match rpc.kind {
-            RpcKind::Vote => FORMATS[0].1(rpc),
+            RpcKind::Vote => encode_figure_2(rpc),
             _ => {
                 let entries = vec![(7, format!("for {}", rpc.to))];
-                encode("Raft.Step", &Message { term: 7, entries }, &())
+                let args = message! { term: u64 = 7, entries: Vec<(u64, String)> = entries };
+                encode("Raft.Step", &args, &())
             }
         });
         assert_eq!(read.rpcs[1].kind, expected, "{others}");
@@ -874,31 +767,15 @@ fn a_type_that_candidates_or_followers_send_is_not_append_entries() {
 
 #[test]
 fn advice_does_not_ask_for_a_term_field_that_exists() {
-    #[derive(Serialize, Deserialize)]
-    struct Reply {
-        term: u64,
-        success: bool,
-    }
-    let reply = Reply {
-        term: 0,
-        success: true,
-    };
+    let reply = message! { term: u64 = 0, success: bool = true };
     let truth = recording_from_script("1 0>1 append 2 0/0 [2] yes");
-    let read = encode_and_decode(&truth, |rpc| encode_append(rpc, b"put", &reply));
+    let read = encode_and_decode(&truth, |rpc| encode_append(rpc, &reply));
     let advice = read.gaps.last().unwrap().to_string();
     assert!(advice.contains("was always 0"), "{advice}");
 }
 
 #[test]
 fn a_reply_that_only_confirms_delivery_is_no_consent() {
-    #[derive(Serialize, Deserialize)]
-    struct Term {
-        term: u64,
-    }
-    #[derive(Serialize, Deserialize)]
-    struct Delivered {
-        ok: bool,
-    }
     fn with_reply<R: Serialize + DeserializeOwned>(rpc: &RaftRpc, reply: &R) -> EncodedRpc {
         let mut encoded = encode_with_reply(rpc, reply);
         if rpc.kind == RpcKind::Snapshot {
@@ -910,8 +787,8 @@ fn a_reply_that_only_confirms_delivery_is_no_consent() {
     let formats: [(&str, WireFormat); 4] = [
         ("nothing", |rpc| with_reply(rpc, &())),
         ("true", |rpc| with_reply(rpc, &true)),
-        ("ok", |rpc| with_reply(rpc, &Delivered { ok: true })),
-        ("term", |rpc| with_reply(rpc, &Term { term: 2 })),
+        ("ok", |rpc| with_reply(rpc, &message! { ok: bool = true })),
+        ("term", |rpc| with_reply(rpc, &message! { term: u64 = 2 })),
     ];
     let mut truth = recording_from_script(
         "1 0>1 vote 2 0/0 yes; 5 2>1 vote 2 0/0 no; 6 1>0 snapshot 2 0/0 yes; \
@@ -935,9 +812,7 @@ fn a_reply_that_only_confirms_delivery_is_no_consent() {
 #[test]
 fn a_diagnosis_names_the_inferred_meanings() {
     let truth = recording_from_script("1 0>1 vote 2 0/0 yes; 5 2>1 vote 2 0/0 yes; 6 state 2 2");
-    rename_fields(&[("term", PLACEHOLDER_FIELD_NAME)]);
-    let read = encode_and_decode(&truth, FORMATS[0].1);
-    rename_fields(&[]);
+    let read = decode_renamed(&truth, ("term", PLACEHOLDER_FIELD_NAME), encode_figure_2);
     let history = crate::event_history(&Analysis::new(&read), false);
     let note = "this assumes that in Raft.RequestVote, `thing` is term";
     let assumptions = history.diagnosis.unwrap().assumptions.unwrap();

@@ -23,9 +23,7 @@ pub(super) type WireFormat = fn(&RaftRpc) -> EncodedRpc;
 
 /// The formats, each with its name.
 pub(super) const FORMATS: [(&str, WireFormat); 12] = [
-    ("Figure 2", |rpc| {
-        encode_like_figure_2(rpc, |index| index, |index| index)
-    }),
+    ("Figure 2", encode_figure_2),
     ("-1 for none", |rpc| {
         encode_like_figure_2(rpc, minus_one, minus_one)
     }),
@@ -82,12 +80,14 @@ macro_rules! message {
         struct Message<Index> { $($name: $type),* }
         Renamed(Message::<$index> { $($name: $value),* })
     }};
-    ($($name:ident: $type:ty = $value:expr,)*) => {{
+    ($($name:ident: $type:ty = $value:expr),* $(,)?) => {{
         #[derive(Serialize, Deserialize)]
         struct Message { $($name: $type),* }
         Renamed(Message { $($name: $value),* })
     }};
 }
+
+pub(super) use message;
 
 #[derive(Serialize, Deserialize)]
 struct Entry {
@@ -101,6 +101,11 @@ fn entries(rpc: &RaftRpc) -> impl Iterator<Item = (u64, String)> {
         let term = entry.term.unwrap();
         (term, command_name(index as usize, term))
     })
+}
+
+/// Encodes `rpc` with Figure 2's names and numbering.
+pub(super) fn encode_figure_2(rpc: &RaftRpc) -> EncodedRpc {
+    encode_like_figure_2(rpc, |index| index, |index| index)
 }
 
 /// Encodes `rpc` with Figure 2's names. Log indexes are converted with `vote_index` in RequestVote,
@@ -145,16 +150,11 @@ fn encode_like_figure_2<I: Serialize + DeserializeOwned>(
                 last_log_index: Index = vote_index(index),
                 last_log_term: u64 = index_term,
             };
-            let is_real = kind == RpcKind::Vote;
-            encode(
-                if is_real {
-                    "Raft.RequestVote"
-                } else {
-                    "Raft.PreVote"
-                },
-                &args,
-                &reply,
-            )
+            let method = match kind {
+                RpcKind::Vote => "Raft.RequestVote",
+                _ => "Raft.PreVote",
+            };
+            encode(method, &args, &reply)
         }
     }
 }
@@ -239,7 +239,7 @@ fn to_answer(rpc: &RaftRpc) -> Answer {
 
 /// Encodes `rpc` with names that are not in the paper. Indexes are optional tuples that count from
 /// 0, and replies are enums.
-fn encode_with_unfamiliar_names(rpc: &RaftRpc) -> EncodedRpc {
+pub(super) fn encode_with_unfamiliar_names(rpc: &RaftRpc) -> EncodedRpc {
     let answer = to_answer(rpc);
     match to_request(rpc) {
         Request::Plea(args) if rpc.kind == RpcKind::PreVote => {
@@ -328,7 +328,7 @@ fn encode_with_abbreviations(rpc: &RaftRpc) -> EncodedRpc {
 /// Encodes `rpc` with the paper's methods and replies, but with other names for the arguments. A
 /// leader sends its ID too.
 pub(super) fn encode_with_unfamiliar_fields(rpc: &RaftRpc) -> EncodedRpc {
-    let figure_2 = FORMATS[0].1(rpc);
+    let figure_2 = encode_figure_2(rpc);
     let head = message! {
         era: u64 = rpc.term.unwrap(),
         chief: usize = rpc.from,
