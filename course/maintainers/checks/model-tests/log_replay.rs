@@ -14,7 +14,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use record::{ClusterEvents, CommandStage, RecordedRpcs, Sender};
 use serde::{Deserialize, Serialize};
-use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const SERVER_COUNT: usize = 3;
@@ -22,56 +22,55 @@ const MAJORITY_SIZE: usize = 2;
 const STEPS_PER_RUN: usize = 120;
 const SEED_COUNT: u64 = 3000;
 
-thread_local! {
-    /// The field names of the current run.
-    static FIELD_NAMES: Cell<FieldNames> = Cell::default();
-}
+/// The names that students might give to AppendEntries and its fields. Each list follows the name
+/// that this file uses, and starts with the one from Figure 2.
+const NAME_CHOICES: [(&str, &[&str]); 10] = [
+    (
+        "method",
+        &[
+            "Raft.AppendEntries",
+            "Raft.Append",
+            "Raft.Replicate",
+            "Raft.Sync",
+        ],
+    ),
+    ("term", &["term", "epoch", "t", "leader_term"]),
+    (
+        "prev_log_index",
+        &["prev_log_index", "prevLogIndex", "before", "at", "prev_idx"],
+    ),
+    (
+        "prev_log_term",
+        &["prev_log_term", "before_epoch", "prev_term", "x"],
+    ),
+    ("entries", &["entries", "items", "log"]),
+    ("entry_term", &["term", "epoch", "created"]),
+    ("command", &["command", "op"]),
+    (
+        "leader_commit",
+        &["leader_commit", "commit_index", "agreed"],
+    ),
+    ("reply_term", &["term", "epoch"]),
+    ("success", &["success", "ok", "matches", "stored"]),
+];
 
-/// The names that a solution gives to AppendEntries and its fields.
-#[derive(Clone, Copy, Debug, Default)]
-struct FieldNames {
-    method: &'static str,
-    term: &'static str,
-    prev_log_index: &'static str,
-    prev_log_term: &'static str,
-    entries: &'static str,
-    entry_term: &'static str,
-    entry_command: &'static str,
-    leader_commit: &'static str,
-    reply_term: &'static str,
-    success: &'static str,
-}
+/// The name that a solution has chosen from each list in [`NAME_CHOICES`].
+type ChosenNames = BTreeMap<&'static str, &'static str>;
 
-impl FieldNames {
-    /// Draws names that students might choose. The first name in each list is from Figure 2, and
-    /// some runs use those for all or most fields.
-    fn random(rng: &mut StdRng) -> FieldNames {
-        let renamed_percent = [0, 10, 50, 100][rng.random_range(0..4)];
-        let mut choose = |names: &[&'static str]| {
-            if rng.random_range(0..100) < renamed_percent {
-                names[rng.random_range(0..names.len())]
-            } else {
-                names[0]
-            }
+/// Draws a name from each list. Some runs use those from Figure 2 for all or most fields.
+fn choose_names(rng: &mut StdRng) -> ChosenNames {
+    let renamed_percent = [0, 10, 50, 100][rng.random_range(0..4)];
+    let mut names = ChosenNames::new();
+    for (own_name, choices) in NAME_CHOICES {
+        let is_renamed = rng.random_range(0..100) < renamed_percent;
+        let position = if is_renamed {
+            rng.random_range(0..choices.len())
+        } else {
+            0
         };
-        FieldNames {
-            method: choose(&[
-                "Raft.AppendEntries",
-                "Raft.Append",
-                "Raft.Replicate",
-                "Raft.Sync",
-            ]),
-            term: choose(&["term", "epoch", "t", "leader_term"]),
-            prev_log_index: choose(&["prev_log_index", "prevLogIndex", "before", "at", "prev_idx"]),
-            prev_log_term: choose(&["prev_log_term", "before_epoch", "prev_term", "x"]),
-            entries: choose(&["entries", "items", "log"]),
-            entry_term: choose(&["term", "epoch", "created"]),
-            entry_command: choose(&["command", "op"]),
-            leader_commit: choose(&["leader_commit", "commit_index", "agreed"]),
-            reply_term: choose(&["term", "epoch"]),
-            success: choose(&["success", "ok", "matches", "stored"]),
-        }
+        names.insert(own_name, choices[position]);
     }
+    names
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -97,23 +96,6 @@ struct AppendEntriesReply {
     success: bool,
 }
 
-/// Returns describers that report the fields of AppendEntries under these names.
-fn renaming_describers(names: FieldNames) -> Describers {
-    rename_fields(&[
-        ("term", names.term),
-        ("prev_log_index", names.prev_log_index),
-        ("prev_log_term", names.prev_log_term),
-        ("entries", names.entries),
-        ("entry_term", names.entry_term),
-        ("command", names.entry_command),
-        ("leader_commit", names.leader_commit),
-        ("reply_term", names.reply_term),
-        ("success", names.success),
-    ]);
-    type Args = Renamed<AppendEntriesArgs<Renamed<LogEntry>>>;
-    Describers::for_types::<Args, Renamed<AppendEntriesReply>>()
-}
-
 /// A server that follows Figure 2.
 #[derive(Clone, Default)]
 struct ModelServer {
@@ -130,12 +112,16 @@ impl ModelServer {
         (self.log.last().map(|entry| entry.term), self.log.len())
     }
 
+    /// Returns the term of the entry at `index`. Index 0 has term 0.
+    fn term_at(&self, index: usize) -> Option<u64> {
+        match index {
+            0 => Some(0),
+            _ => Some(self.log.get(index - 1)?.term),
+        }
+    }
+
     fn handle_append_entries(&mut self, args: AppendEntriesArgs) -> AppendEntriesReply {
-        let has_prev_entry = args.prev_log_index == 0
-            || self
-                .log
-                .get(args.prev_log_index - 1)
-                .is_some_and(|entry| entry.term == args.prev_log_term);
+        let has_prev_entry = self.term_at(args.prev_log_index) == Some(args.prev_log_term);
         let success = args.term >= self.term && has_prev_entry;
         if args.term >= self.term {
             self.term = args.term;
@@ -143,14 +129,8 @@ impl ModelServer {
         }
         if success {
             for (position, entry) in (args.prev_log_index..).zip(args.entries) {
-                if self
-                    .log
-                    .get(position)
-                    .is_some_and(|old| old.term != entry.term)
-                {
+                if self.term_at(position + 1) != Some(entry.term) {
                     self.log.truncate(position);
-                }
-                if self.log.len() == position {
                     self.log.push(entry);
                 }
             }
@@ -168,16 +148,10 @@ struct LogCheckpoint {
     logs: [Vec<LogEntry>; SERVER_COUNT],
 }
 
-/// The result of a model cluster's run.
-struct ModelRun {
-    recording: Recording,
-    has_recognized_names: bool,
-    checkpoints: Vec<LogCheckpoint>,
-}
-
 /// A cluster of model servers that takes random steps, and records them as a test would.
 struct ModelCluster {
     rng: StdRng,
+    names: ChosenNames,
     now: Duration,
     servers: [ModelServer; SERVER_COUNT],
     events: ClusterEvents,
@@ -190,14 +164,17 @@ struct ModelCluster {
 impl ModelCluster {
     fn new(seed: u64) -> ModelCluster {
         let mut rng = StdRng::seed_from_u64(seed);
-        let names = FieldNames::random(&mut rng);
-        FIELD_NAMES.set(names);
+        let names = choose_names(&mut rng);
+        rename_fields(&Vec::from_iter(names.clone()));
+        type Args = Renamed<AppendEntriesArgs<Renamed<LogEntry>>>;
+        let describers = Describers::for_types::<Args, Renamed<AppendEntriesReply>>();
         let mut rpcs = RecordedRpcs::default();
-        rpcs.register_describers(names.method, renaming_describers(names));
+        rpcs.register_describers(names["method"], describers);
         let mut events = ClusterEvents::default();
         events.count = SERVER_COUNT;
         let mut cluster = ModelCluster {
             rng,
+            names,
             now: Duration::ZERO,
             servers: Default::default(),
             events,
@@ -213,6 +190,10 @@ impl ModelCluster {
 
     fn advance_clock(&mut self) {
         self.now += Duration::from_micros(10);
+    }
+
+    fn record_progress(&mut self, rpc: u64, step: Step<'_>) {
+        self.rpcs.record_progress(self.now, rpc, step);
     }
 
     fn start_server(&mut self, server: usize) {
@@ -276,7 +257,7 @@ impl ModelCluster {
         let args = self.random_append_entries(from);
         let endpoint = format!("{from} to {to}, {}", self.start_count);
         self.rpcs.register_endpoint(&endpoint, Sender::Server(from));
-        let method = FIELD_NAMES.get().method;
+        let method = self.names["method"];
         let request = labgob::encode(&args).unwrap();
         let rpc = self
             .rpcs
@@ -284,60 +265,48 @@ impl ModelCluster {
 
         self.advance_clock();
         if !self.servers[to].is_up || self.rng.random_ratio(1, 8) {
-            self.rpcs
-                .record_progress(self.now, rpc, Step::Fails(Failure::RequestLost));
-            self.rpcs.record_progress(self.now, rpc, Step::Ends(false));
+            self.record_progress(rpc, Step::Fails(Failure::RequestLost));
+            self.record_progress(rpc, Step::Ends(false));
             return;
         }
-        self.rpcs.record_progress(self.now, rpc, Step::Arrives);
+        self.record_progress(rpc, Step::Arrives);
         let reply = self.servers[to].handle_append_entries(args);
         self.save_checkpoint();
 
         // The receiver may crash after it persists the entries and before it replies.
         if self.rng.random_ratio(1, 10) {
             self.crash_server(to);
-            self.rpcs.record_progress(self.now, rpc, Step::Ends(false));
+            self.record_progress(rpc, Step::Ends(false));
             return;
         }
         let reply = labgob::encode(&reply).unwrap();
-        self.rpcs
-            .record_progress(self.now, rpc, Step::Answers(&reply));
+        self.record_progress(rpc, Step::Answers(&reply));
         self.advance_clock();
         let is_delivered = self.rng.random_ratio(7, 8);
-        self.rpcs
-            .record_progress(self.now, rpc, Step::Ends(is_delivered));
+        self.record_progress(rpc, Step::Ends(is_delivered));
     }
 
     fn random_append_entries(&mut self, leader: usize) -> AppendEntriesArgs {
-        let ModelServer {
-            term,
-            log,
-            last_applied,
-            ..
-        } = &self.servers[leader];
+        let server = &self.servers[leader];
+        let log = &server.log;
         let prev_log_index = self.rng.random_range(0..=log.len());
         let last_index = self.rng.random_range(prev_log_index..=log.len());
         AppendEntriesArgs {
-            term: *term,
+            term: server.term,
             prev_log_index,
-            prev_log_term: log[..prev_log_index].last().map_or(0, |entry| entry.term),
+            prev_log_term: server.term_at(prev_log_index).unwrap(),
             entries: log[prev_log_index..last_index].to_vec(),
-            leader_commit: *last_applied,
+            leader_commit: server.last_applied,
         }
     }
 
     /// Finds the longest prefix of its log that `leader` may commit, and applies it on every
     /// running server that has it.
     fn commit_and_apply(&mut self, leader: usize) {
-        let ModelServer {
-            term,
-            is_leader,
-            log,
-            ..
-        } = self.servers[leader].clone();
-        if !is_leader {
+        if !self.servers[leader].is_leader {
             return;
         }
+        let ModelServer { term, log, .. } = self.servers[leader].clone();
         let is_on_majority = |len: usize| {
             let replicas = self
                 .servers
@@ -366,14 +335,10 @@ impl ModelCluster {
     /// Records the term and the role of each running server, as polling `get_state()` does.
     fn poll_states(&mut self) {
         for server in 0..SERVER_COUNT {
-            let ModelServer {
-                term,
-                is_leader,
-                is_up,
-                ..
-            } = self.servers[server];
-            if is_up {
+            if self.servers[server].is_up {
                 self.advance_clock();
+                let term = self.servers[server].term;
+                let is_leader = self.servers[server].is_leader;
                 let state = ServerState { term, is_leader };
                 self.events.record_state(self.now, self.now, server, state);
             }
@@ -387,8 +352,7 @@ impl ModelCluster {
         });
     }
 
-    /// Takes random steps, and returns their recording together with the actual logs.
-    fn run_random_steps(mut self) -> ModelRun {
+    fn take_random_steps(&mut self) {
         for _ in 0..STEPS_PER_RUN {
             let server = self.rng.random_range(0..SERVER_COUNT);
             let peer = self.rng.random_range(0..SERVER_COUNT);
@@ -406,22 +370,6 @@ impl ModelCluster {
             }
         }
         self.poll_states();
-        let recording = Recording {
-            end: self.now + Duration::from_secs(1),
-            ..Recording::from_recorded(self.events, &self.rpcs, true)
-        };
-        let names = FIELD_NAMES.get();
-        let has_recognized_names = (
-            names.method,
-            names.term,
-            names.prev_log_index,
-            names.success,
-        ) == ("Raft.AppendEntries", "term", "prev_log_index", "success");
-        ModelRun {
-            recording,
-            has_recognized_names,
-            checkpoints: self.checkpoints,
-        }
     }
 }
 
@@ -484,22 +432,31 @@ fn reconstructed_logs_never_contradict_the_model() {
     let mut with_recognized_names = EntryCoverage::default();
     let mut with_unrecognized_names = EntryCoverage::default();
     for seed in 0..SEED_COUNT {
-        let run = ModelCluster::new(seed).run_random_steps();
-        let analysis = Analysis::new(&run.recording);
+        let mut cluster = ModelCluster::new(seed);
+        cluster.take_random_steps();
+        let recording = Recording {
+            end: cluster.now + Duration::from_secs(1),
+            ..Recording::from_recorded(cluster.events, &cluster.rpcs, true)
+        };
+        let analysis = Analysis::new(&recording);
         let replayed = replay_logs(&analysis, &EncodedCommands::default());
-        let coverage = if run.has_recognized_names {
+        let names = cluster.names;
+        let has_recognized_names = names["method"] == "Raft.AppendEntries"
+            && ["term", "prev_log_index", "success"]
+                .iter()
+                .all(|name| names[name] == *name);
+        let coverage = if has_recognized_names {
             &mut with_recognized_names
         } else {
             &mut with_unrecognized_names
         };
-        for LogCheckpoint { at, logs } in run.checkpoints {
+        for LogCheckpoint { at, logs } in cluster.checkpoints {
             for (server, displayed) in displayed_logs_at(&replayed, at).iter().enumerate() {
                 let actual = &logs[server];
                 assert!(
                     displayed.is_consistent_with(actual),
                     "seed {seed}, server {server} at {at:?}: the report shows {displayed:?}, \
-                     but the log is {actual:?} ({:?})",
-                    FIELD_NAMES.get()
+                     but the log is {actual:?} ({names:?})"
                 );
                 let entries = displayed.entries.iter();
                 coverage.displayed += entries.filter(|(_, command)| !command.is_empty()).count();

@@ -188,11 +188,6 @@ struct ModelCluster {
     applied_terms: BTreeMap<usize, u64>,
 }
 
-/// Converts a range of milliseconds to microseconds.
-fn millis_range(range: Range<u64>) -> Range<u64> {
-    range.start * MICROS_PER_MILLI..range.end * MICROS_PER_MILLI
-}
-
 /// Returns the command of the entry with this index and term.
 pub(crate) fn command_name(index: usize, term: u64) -> String {
     format!("{index} of term {term}")
@@ -205,8 +200,9 @@ impl ModelCluster {
         self.rng.random_ratio(percent, 100)
     }
 
-    /// Runs `callback` after a random delay from the range `delay_micros`.
-    fn schedule(&mut self, delay_micros: Range<u64>, callback: impl FnOnce(&mut Self) + 'static) {
+    /// Runs `callback` after a random delay from the range `millis`.
+    fn schedule(&mut self, millis: Range<u64>, callback: impl FnOnce(&mut Self) + 'static) {
+        let delay_micros = millis.start * MICROS_PER_MILLI..millis.end * MICROS_PER_MILLI;
         let at = self.now_micros + self.rng.random_range(delay_micros);
         self.scheduled_count += 1;
         self.queue
@@ -216,7 +212,7 @@ impl ModelCluster {
     /// Runs `callback` almost immediately, or occasionally after a long stall.
     fn schedule_with_stall(&mut self, callback: impl FnOnce(&mut Self) + 'static) {
         let max_millis = if self.percent_chance(8) { 500 } else { 1 };
-        self.schedule(millis_range(0..max_millis), callback);
+        self.schedule(0..max_millis, callback);
     }
 
     /// Returns the current time, plus enough nanoseconds to make it unique in the recording.
@@ -239,6 +235,14 @@ impl ModelCluster {
 
     fn is_running(&self, server: usize, incarnation: Option<usize>) -> bool {
         self.servers[server].is_up && incarnation == Some(self.servers[server].incarnation)
+    }
+
+    fn is_sender_running(&self, number: usize) -> bool {
+        self.is_running(self.rpcs[number].from, self.rpcs[number].sender_incarnation)
+    }
+
+    fn is_receiver_running(&self, number: usize) -> bool {
+        self.is_running(self.rpcs[number].to, self.rpcs[number].receiver_incarnation)
     }
 
     /// Starts a server from its persisted state, and schedules its next crash.
@@ -275,7 +279,7 @@ impl ModelCluster {
         self.schedule(downtime, move |cluster| cluster.start(server));
     }
 
-    /// Returns the range, in microseconds, from which a server's uptime or downtime is drawn. The
+    /// Returns the range, in milliseconds, from which a server's uptime or downtime is drawn. The
     /// range is much shorter for a server that does not persist its vote, because that bug shows
     /// only if the server restarts during an election.
     fn uptime_or_downtime_range(&self, server: usize, max_millis: u64) -> Range<u64> {
@@ -284,7 +288,7 @@ impl ModelCluster {
         } else {
             1
         };
-        millis_range(0..max_millis / speedup)
+        0..max_millis / speedup
     }
 
     /// Models the harness's periodic call of `get_state()`. A crashed server may still answer.
@@ -304,9 +308,7 @@ impl ModelCluster {
                 }
             });
         }
-        self.schedule(millis_range(50..51), move |cluster| {
-            cluster.poll_state(server)
-        });
+        self.schedule(50..51, move |cluster| cluster.poll_state(server));
     }
 
     fn persist(&mut self, server: usize) {
@@ -349,7 +351,7 @@ impl ModelCluster {
         } else {
             100..300
         };
-        self.schedule(millis_range(timeout), move |cluster| {
+        self.schedule(timeout, move |cluster| {
             if cluster.is_running(server, Some(incarnation)) {
                 cluster.on_timer(server);
                 cluster.set_timer(server);
@@ -481,14 +483,8 @@ impl ModelCluster {
 
     fn send_request(&mut self, number: usize) {
         let sent = self.next_timestamp();
-        let RaftRpc {
-            from,
-            to,
-            sender_incarnation,
-            kind,
-            ..
-        } = self.rpcs[number];
-        let is_sender_running = self.is_running(from, sender_incarnation);
+        let RaftRpc { from, to, kind, .. } = self.rpcs[number];
+        let is_sender_running = self.is_sender_running(number);
         // The thread that sends RequestVote may read the log or the term only now. That is safe
         // because the vote counts only if the server is still a candidate in that term.
         let may_read_late = is_sender_running && kind == RpcKind::Vote;
@@ -512,22 +508,16 @@ impl ModelCluster {
             && !self.percent_chance(self.request_loss_percent)
         {
             let max_delay = if self.percent_chance(5) { 300 } else { 10 };
-            self.schedule(millis_range(1..max_delay), move |cluster| {
-                cluster.deliver_request(number)
-            });
+            self.schedule(1..max_delay, move |cluster| cluster.deliver_request(number));
         }
     }
 
     fn deliver_request(&mut self, number: usize) {
-        let RaftRpc {
-            to,
-            receiver_incarnation,
-            ..
-        } = self.rpcs[number];
+        let to = self.rpcs[number].to;
         self.rpcs[number].arrived = Some(self.next_timestamp());
         self.rpcs[number].reply_term = Some(self.servers[to].state.term);
         self.schedule_with_stall(move |cluster| {
-            if cluster.is_running(to, receiver_incarnation) {
+            if cluster.is_receiver_running(number) {
                 cluster.handle_request(number);
             }
             cluster.schedule_with_stall(move |cluster| cluster.send_reply(number));
@@ -536,13 +526,8 @@ impl ModelCluster {
 
     fn send_reply(&mut self, number: usize) {
         self.rpcs[number].answered = Some(self.next_timestamp());
-        let RaftRpc {
-            to,
-            receiver_incarnation,
-            is_granted,
-            ..
-        } = self.rpcs[number];
-        if is_granted.is_none() || !self.is_running(to, receiver_incarnation) {
+        let RaftRpc { to, is_granted, .. } = self.rpcs[number];
+        if is_granted.is_none() || !self.is_receiver_running(number) {
             return;
         }
         // The handler may read its term only now.
@@ -555,22 +540,15 @@ impl ModelCluster {
         }
         let is_reply_lost = self.percent_chance(10);
         if !is_reply_lost {
-            self.schedule(millis_range(1..10), move |cluster| {
-                cluster.deliver_reply(number)
-            });
+            self.schedule(1..10, move |cluster| cluster.deliver_reply(number));
         }
     }
 
     fn deliver_reply(&mut self, number: usize) {
         self.rpcs[number].ended = Some(self.next_timestamp());
         self.rpcs[number].has_reply = true;
-        let RaftRpc {
-            from,
-            sender_incarnation,
-            ..
-        } = self.rpcs[number];
         self.schedule_with_stall(move |cluster| {
-            if cluster.is_running(from, sender_incarnation) {
+            if cluster.is_sender_running(number) {
                 cluster.handle_reply(number);
             }
         });
@@ -728,11 +706,8 @@ impl ModelCluster {
 
     fn handle_reply(&mut self, number: usize) {
         let rpc = self.rpcs[number].clone();
-        let RaftRpc {
-            from: server,
-            to: peer,
-            ..
-        } = rpc;
+        let server = rpc.from;
+        let peer = rpc.to;
         if rpc.kind == RpcKind::PreVote {
             return;
         }
