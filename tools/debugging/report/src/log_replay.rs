@@ -319,8 +319,18 @@ impl<'a> LogReplay<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::analysis::recording::Recording;
     use crate::analysis::test_fixtures::recording_from_script;
     use serde_json::json;
+
+    fn replay_changes(recording: &Recording) -> Vec<LogChange> {
+        replay_logs(&Analysis::new(recording), &EncodedCommands::default()).changes
+    }
+
+    fn last_change(recording: &Recording, server: usize) -> LogChange {
+        let mut changes = replay_changes(recording).into_iter();
+        changes.rfind(|change| change.server == server).unwrap()
+    }
 
     #[test]
     fn delayed_reply_does_not_restore_overwritten_entries() {
@@ -328,8 +338,7 @@ mod tests {
             "10 0>1 append 3 1/1 [3,3] yes; 20 0>1 append 3 3/3 yes ~20; \
              30 2>1 append 6 1/1 [2] yes",
         );
-        let changes = replay_logs(&Analysis::new(&recording), &EncodedCommands::default()).changes;
-        let last = changes.iter().rfind(|change| change.server == 1).unwrap();
+        let last = last_change(&recording, 1);
         assert_eq!(last.at_micros, 31_000);
         assert_eq!(last.kept_entries, 1);
         assert_eq!(last.new_entries.len(), 1);
@@ -379,10 +388,7 @@ mod tests {
             let recording = recording_from_script(&format!(
                 "10 0>1 append 1 0/0 [1,1,1] c3 yes; 20 takes 1 2; {later_steps}"
             ));
-            let analysis = Analysis::new(&recording);
-            let logs = replay_logs(&analysis, &EncodedCommands::default());
-            let last = logs.changes.iter().rfind(|change| change.server == 1);
-            last.unwrap().summary.snapshot_index
+            last_change(&recording, 1).summary.snapshot_index
         };
         assert_eq!(snapshot_index("30 saves 1"), 2);
         assert_eq!(snapshot_index("30 saves 0"), 0);
@@ -392,7 +398,7 @@ mod tests {
     fn log_length_is_unknown_if_the_rpc_has_no_recognized_index() {
         let mut recording = recording_from_script("10 0>1 append 1 0/0 [1] yes");
         recording.rpcs[0].index = None;
-        let changes = replay_logs(&Analysis::new(&recording), &EncodedCommands::default()).changes;
+        let changes = replay_changes(&recording);
         let servers_with_unknown_length: Vec<usize> = changes
             .iter()
             .filter(|change| change.summary.may_have_more)
@@ -407,10 +413,7 @@ mod tests {
             let script = "10 0>1 append 1 0/0 [1] c0 yes; 20 0>1 append 1 1/1 c1 yes";
             let mut recording = recording_from_script(script);
             hide(&mut recording.rpcs[1]);
-            let analysis = Analysis::new(&recording);
-            let changes = replay_logs(&analysis, &EncodedCommands::default()).changes;
-            let last = changes.iter().rfind(|change| change.server == 1).unwrap();
-            last.summary.may_have_committed_more
+            last_change(&recording, 1).summary.may_have_committed_more
         };
         assert!(!is_uncertain_after(|_| {}));
         assert!(is_uncertain_after(|rpc| rpc.index = None));
@@ -429,7 +432,7 @@ mod tests {
         for (rpc, millis) in recording.rpcs.iter_mut().zip([20, 30, 40, 50]) {
             rpc.ended = Some(Duration::from_millis(millis));
         }
-        let changes = replay_logs(&Analysis::new(&recording), &EncodedCommands::default()).changes;
+        let changes = replay_changes(&recording);
         let commit = changes
             .iter()
             .find(|change| change.summary.commit_index == 1);
@@ -446,7 +449,7 @@ mod tests {
              45 down 2; 50 up 2; 60 1>2 append 0 3/2 c2 no; 70 1>2 snapshot 0 6/2 yes; \
              80 1>2 append 0 6/2 [2] c7 yes",
         );
-        let changes = replay_logs(&Analysis::new(&recording), &EncodedCommands::default()).changes;
+        let changes = replay_changes(&recording);
         let follower_changes: Vec<&LogChange> =
             changes.iter().filter(|change| change.server == 2).collect();
         // Entries get their IDs in order of first appearance. IDs 1 to 3 are from term 1, and the

@@ -19,6 +19,7 @@
 //! | `9 claims 1 4` | The test sees that server 1 leads term 4, from `start` or `get_state`. |
 //! | `9 shutdown begins` | The test stops the cluster. |
 //! | `9 test fails` | The recording ends. |
+//! | `9 test fails 1` | The failure also concerns server 1. |
 //! | `0 servers 5` | The cluster has five servers instead of three. |
 //! | `0 without snapshots` | The servers take no snapshots in this test. |
 //! | `12 0>1 append 3 6/2 yes` | Server 0 sends AppendEntries to server 1 in term 3. |
@@ -49,7 +50,7 @@
 use super::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use super::recording::Recording;
 use line_formats::ServerState;
-use record::{ClusterEvents, CommandStage, ServiceEvent, digest};
+use record::{ClusterEvents, CommandStage, Focus, ServiceEvent, digest};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -64,25 +65,21 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
     }
     let mut rpcs = Vec::new();
     let mut end = Duration::ZERO;
+    let mut focus = None;
     for step in expand_script(script) {
         let words: Vec<&str> = step.split_whitespace().collect();
         let at = parse_millis(words[0]);
         match words[1] {
             "up" => servers.record_lifecycle(at, parse_number(words[2]), true),
             "down" => servers.record_lifecycle(at, parse_number(words[2]), false),
-            "state" => {
+            "state" | "claims" => {
+                let is_claim = words[1] == "claims";
                 let state = ServerState {
                     term: parse_number(words[3]),
-                    is_leader: words.get(4) == Some(&"leader"),
+                    is_leader: is_claim || words.get(4) == Some(&"leader"),
                 };
-                servers.record_state(at, at, parse_number(words[2]), state);
-            }
-            "claims" => {
-                let state = ServerState {
-                    term: parse_number(words[3]),
-                    is_leader: true,
-                };
-                servers.record_state(Duration::ZERO, at, parse_number(words[2]), state);
+                let asked = if is_claim { Duration::ZERO } else { at };
+                servers.record_state(asked, at, parse_number(words[2]), state);
             }
             "executes" | "encodes" | "restores" => {
                 servers.record_service_event(parse_service_event(at, &words[1..]));
@@ -101,7 +98,10 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
                 servers.count = count;
             }
             "shutdown" => servers.stopped_at = Some(at),
-            "test" if words[2] == "fails" => end = at,
+            "test" => {
+                end = at;
+                focus = words.get(3).map(|word| Focus::Server(parse_number(word)));
+            }
             "without" => servers.has_snapshots = false,
             "start" | "apply" => {
                 let stage = match words.get(5) {
@@ -123,6 +123,7 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
     }
     Recording {
         end,
+        focus,
         ..Recording::new(servers, rpcs, true)
     }
 }

@@ -220,15 +220,11 @@ fn describe_crash_point(steps: &Steps, server: usize, time: Duration) -> Option<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::analysis::test_fixtures::MILLISECOND;
+    use crate::analysis::test_fixtures::{MILLISECOND, recording_from_script};
 
     #[test]
     fn two_quick_restarts_of_one_server_are_two_events() {
-        let mut servers = ClusterEvents::default();
-        servers.record_lifecycle(Duration::ZERO, 0, true);
-        for is_up in [false, true, false, true] {
-            servers.record_lifecycle(10 * MILLISECOND, 0, is_up);
-        }
+        let servers = recording_from_script("10 down 0; 10 up 0; 10 down 0; 10 up 0").servers;
 
         let groups = group_lifecycle_events(&servers, &|_| true);
         let describe = |group: &LifecycleGroup| group.describe(&Steps::NONE);
@@ -238,11 +234,7 @@ mod tests {
 
     #[test]
     fn fault_that_goes_on_is_not_reported_as_beginning_or_ending() {
-        let mut servers = ClusterEvents::default();
-        servers.count = 3;
-        for server in 0..3 {
-            servers.record_lifecycle(Duration::ZERO, server, true);
-        }
+        let mut servers = recording_from_script("").servers;
         for (at, other, is_connected) in [(0, 1, true), (0, 2, true), (1, 1, false), (1, 2, false)]
         {
             servers.record_link(at * 100 * MILLISECOND, 0, other, is_connected);
@@ -266,16 +258,10 @@ mod tests {
 
     #[test]
     fn fault_events_last_until_the_fault_ends() {
-        let mut servers = ClusterEvents::default();
-        servers.count = 3;
+        let mut servers = recording_from_script("10 down 0; 20 up 0").servers;
         for (one, other) in [(0, 1), (0, 2), (1, 2)] {
             servers.record_link(Duration::ZERO, one, other, true);
         }
-        for server in 0..3 {
-            servers.record_lifecycle(Duration::ZERO, server, true);
-        }
-        servers.record_lifecycle(10 * MILLISECOND, 0, false);
-        servers.record_lifecycle(20 * MILLISECOND, 0, true);
         for (at, is_connected) in [(30, false), (40, true), (50, false)] {
             servers.record_link(at * MILLISECOND, 0, 2, is_connected);
             servers.record_link(at * MILLISECOND, 1, 2, is_connected);
@@ -287,16 +273,9 @@ mod tests {
         }
 
         let events = fault_events(&servers, &Steps::NONE, &|_| true);
-        let actual: Vec<_> = events
+        let actual = events
             .iter()
-            .map(|event| {
-                (
-                    event.at.as_millis(),
-                    event.until,
-                    event.description.as_str(),
-                )
-            })
-            .collect();
+            .map(|e| (e.at.as_millis(), e.until, &*e.description));
         let isolation = "server 2 was disconnected";
         let expected = [
             (10, 20 * MILLISECOND, "server 0 crashed"),
@@ -307,7 +286,7 @@ mod tests {
             (60, 70 * MILLISECOND, "the network became unreliable"),
             (70, 70 * MILLISECOND, "the network became reliable"),
         ];
-        assert_eq!(actual, expected);
+        assert_eq!(Vec::from_iter(actual), expected);
 
         let events = fault_events(&servers, &Steps::NONE, &|server| server == 1);
         assert_eq!(

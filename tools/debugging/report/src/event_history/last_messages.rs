@@ -57,17 +57,14 @@ pub(super) fn cite_last_messages(
 #[cfg(test)]
 mod tests {
     use crate::analysis::inference::Analysis;
-    use crate::analysis::test_fixtures::{MILLISECOND, recording_from_script};
+    use crate::analysis::test_fixtures::recording_from_script;
     use crate::event_history::event_history;
-    use record::Focus;
 
     #[test]
     fn messages_before_a_panic_are_shown_even_if_they_precede_the_story() {
         let script = "10 0>1 append 2 0/0 no; 20 0>2 append 2 0/0 [2,2] yes; \
-                      30 apply 0 1 7; 40 apply 0 2 8";
-        let mut recording = recording_from_script(script);
-        recording.end = 50 * MILLISECOND;
-        recording.focus = Some(Focus::Server(0));
+                      30 apply 0 1 7; 40 apply 0 2 8; 50 test fails 0";
+        let recording = recording_from_script(script);
         let history = event_history(&Analysis::new(&recording), true);
         let events = history.events.iter().filter(|event| event.is_required());
         let texts = Vec::from_iter(events.map(|event| &event.description));

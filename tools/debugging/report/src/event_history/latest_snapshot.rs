@@ -52,9 +52,8 @@ fn cite_encoded_snapshot(
 #[cfg(test)]
 mod tests {
     use crate::analysis::inference::Analysis;
-    use crate::analysis::test_fixtures::{MILLISECOND, recording_from_script};
+    use crate::analysis::test_fixtures::recording_from_script;
     use crate::event_history::event_history;
-    use record::Focus;
 
     #[test]
     fn old_snapshot_is_shown_without_a_guess_about_its_index_or_its_fate() {
@@ -68,9 +67,7 @@ mod tests {
                 "server 0's service encoded a value of type (Values, Table<u64>)",
             ),
         ] {
-            let mut recording = recording_from_script(script);
-            recording.end = 50 * MILLISECOND;
-            recording.focus = Some(Focus::Server(0));
+            let recording = recording_from_script(&format!("{script}; 50 test fails 0"));
             let history = event_history(&Analysis::new(&recording), false);
             assert_eq!(history.events[0].description, expected);
         }

@@ -71,18 +71,13 @@ pub(super) fn connectivity_changes(cluster: &ClusterEvents) -> Vec<(Duration, Co
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::analysis::test_fixtures::recording_from_script;
 
     #[test]
     fn server_that_restarts_without_a_link_is_cut_off() {
         let at = Duration::from_secs;
-        let mut cluster = ClusterEvents::default();
-        cluster.count = 3;
-        for server in 0..3 {
-            cluster.record_lifecycle(at(0), server, true);
-        }
-        cluster.record_lifecycle(at(1), 0, false);
+        let mut cluster = recording_from_script("1000 down 0; 3000 up 0").servers;
         cluster.record_link(at(2), 1, 2, true);
-        cluster.record_lifecycle(at(3), 0, true);
 
         let changes = connectivity_changes(&cluster);
         let labels = Vec::from_iter(changes.iter().map(|(at, state)| (*at, state.describe())));
