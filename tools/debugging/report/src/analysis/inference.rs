@@ -8,14 +8,14 @@ use super::recording::Recording;
 use super::roles::{RoleChange, collect_role_changes};
 use super::running_max::RunningMax;
 use super::server_events::{ServerEvent, collect_server_events};
-use super::vec_map::VecMap;
 use record::CommandStage;
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::time::Duration;
 
 /// The entries of a leader's log that its RPCs revealed, keyed by log index.
-pub(crate) type AdvertisedLog<'a> = VecMap<u64, AdvertisedEntry<'a>>;
+pub(crate) type AdvertisedLog<'a> = BTreeMap<u64, AdvertisedEntry<'a>>;
 
 /// The term of an entry in a leader's log, and the first RPC that revealed it.
 #[derive(Clone, Copy)]
@@ -31,13 +31,13 @@ pub struct Analysis<'a> {
     /// The servers' terms and roles, sorted by the time at which they became known.
     pub(crate) facts: Vec<Fact<'a>>,
     /// Each leader's log, keyed by `(term, leader)`. A leader never changes an entry in its term.
-    pub(crate) leader_logs: VecMap<(u64, usize), AdvertisedLog<'a>>,
+    pub(crate) leader_logs: BTreeMap<(u64, usize), AdvertisedLog<'a>>,
     server_events: OnceCell<Vec<ServerEvent<'a>>>,
     role_changes: OnceCell<Vec<RoleChange>>,
     indexes_match_tests: OnceCell<bool>,
-    first_fact_by_term: OnceCell<VecMap<(usize, usize, u64), Fact<'a>>>,
+    first_fact_by_term: OnceCell<BTreeMap<(usize, usize, u64), Fact<'a>>>,
     highest_terms: OnceCell<Vec<RunningMax<u64>>>,
-    vote_requests: OnceCell<VecMap<u64, Vec<&'a RaftRpc>>>,
+    vote_requests: OnceCell<BTreeMap<u64, Vec<&'a RaftRpc>>>,
 }
 
 impl Deref for Analysis<'_> {
@@ -103,17 +103,12 @@ impl<'a> Analysis<'a> {
     }
 
     /// Returns the first certain fact for each `(server, incarnation, term)`.
-    pub(crate) fn first_fact_by_term(&self) -> &VecMap<(usize, usize, u64), Fact<'a>> {
+    pub(crate) fn first_fact_by_term(&self) -> &BTreeMap<(usize, usize, u64), Fact<'a>> {
         self.first_fact_by_term.get_or_init(|| {
-            let mut first_facts = VecMap::default();
-            // A `VecMap` is fast only if its keys arrive roughly in order.
-            for server in 0..self.servers.count {
-                for fact in &self.facts {
-                    if fact.server == server && fact.is_certain {
-                        first_facts
-                            .get_or_insert_with((server, fact.incarnation, fact.term), || *fact);
-                    }
-                }
+            let mut first_facts = BTreeMap::new();
+            for fact in self.facts.iter().filter(|fact| fact.is_certain) {
+                let key = (fact.server, fact.incarnation, fact.term);
+                first_facts.entry(key).or_insert(*fact);
             }
             first_facts
         })
@@ -123,7 +118,7 @@ impl<'a> Analysis<'a> {
     pub(crate) fn highest_term_by(&self, server: usize, time: Duration) -> Option<u64> {
         let by_server = self.highest_terms.get_or_init(|| {
             let mut terms = vec![Vec::new(); self.servers.count];
-            for (_, fact) in self.first_fact_by_term().iter() {
+            for fact in self.first_fact_by_term().values() {
                 terms[fact.server].push((fact.latest, fact.term));
             }
             terms.into_iter().map(RunningMax::new).collect()
@@ -134,10 +129,10 @@ impl<'a> Analysis<'a> {
     /// Returns the RequestVote RPCs of `term`, in the order in which they were sent.
     pub(crate) fn vote_requests_in(&self, term: u64) -> &[&'a RaftRpc] {
         let by_term = self.vote_requests.get_or_init(|| {
-            let mut by_term = VecMap::default();
+            let mut by_term: BTreeMap<u64, Vec<&RaftRpc>> = BTreeMap::new();
             for rpc in &self.recording.rpcs {
                 if let (RpcKind::Vote, Some(term)) = (rpc.kind, rpc.term) {
-                    by_term.get_or_insert_with(term, Vec::new).push(rpc);
+                    by_term.entry(term).or_default().push(rpc);
                 }
             }
             by_term
@@ -205,15 +200,15 @@ pub(crate) fn distinct_leader_requests(recording: &Recording) -> impl Iterator<I
 }
 
 /// Reconstructs each leader's log from its requests. The result is keyed by `(term, leader)`.
-fn collect_leader_logs(recording: &Recording) -> VecMap<(u64, usize), AdvertisedLog<'_>> {
-    let mut logs = VecMap::default();
+fn collect_leader_logs(recording: &Recording) -> BTreeMap<(u64, usize), AdvertisedLog<'_>> {
+    let mut logs: BTreeMap<(u64, usize), AdvertisedLog<'_>> = BTreeMap::new();
     for rpc in distinct_leader_requests(recording) {
         let Some(leader_term) = rpc.term else {
             continue;
         };
-        let log = logs.get_or_insert_with((leader_term, rpc.from), AdvertisedLog::default);
+        let log = logs.entry((leader_term, rpc.from)).or_default();
         rpc.known_entries().for_each(|(index, term)| {
-            log.get_or_insert_with(index, || AdvertisedEntry {
+            log.entry(index).or_insert_with(|| AdvertisedEntry {
                 term,
                 first_rpc: rpc,
             });

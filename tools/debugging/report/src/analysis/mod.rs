@@ -30,4 +30,3 @@ pub(crate) mod server_events;
 #[cfg(test)]
 pub(crate) mod test_fixtures;
 pub(crate) mod text;
-pub(crate) mod vec_map;

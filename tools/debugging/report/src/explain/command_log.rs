@@ -6,7 +6,6 @@
 use super::applied_logs::{AppliedLogs, Apply, SentCopy, SentLog};
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::inference::Analysis;
-use crate::analysis::vec_map::VecMap;
 use crate::explain::fast_hash::{FastHashMap, FastHashSet};
 use record::{ServiceEvent, StartCall};
 use std::collections::{BTreeMap, VecDeque};
@@ -198,7 +197,7 @@ fn collect_announced_terms(analysis: &Analysis<'_>) -> BTreeMap<u64, u64> {
     let mut terms = BTreeMap::new();
     for ((term, leader), log) in analysis.leader_logs.iter() {
         let commit = commit_indexes[&(Some(*term), *leader)];
-        for (index, entry) in log.iter().filter(|(index, _)| Some(*index) <= commit) {
+        for (index, entry) in log.iter().filter(|(index, _)| Some(**index) <= commit) {
             terms.entry(*index).or_insert(entry.term);
         }
     }
@@ -208,9 +207,9 @@ fn collect_announced_terms(analysis: &Analysis<'_>) -> BTreeMap<u64, u64> {
 /// Gives each sent entry to one of the calls that passed its command to the leader of its term.
 fn find_entries<'a>(analysis: &Analysis<'a>, sent: &SentLog) -> Vec<Option<LogEntry<'a>>> {
     let calls = Vec::from_iter(analysis.recording.servers.start_calls.iter());
-    let mut last_accepted = VecMap::default();
+    let mut last_accepted = BTreeMap::new();
     for rpc in analysis.rpcs.iter().filter(|rpc| rpc.is_accepted()) {
-        *last_accepted.get_or_insert_with((rpc.term, rpc.from), Duration::default) = rpc.sent;
+        *last_accepted.entry((rpc.term, rpc.from)).or_default() = rpc.sent;
     }
     let unsent = calls
         .iter()
@@ -225,19 +224,17 @@ fn find_entries<'a>(analysis: &Analysis<'a>, sent: &SentLog) -> Vec<Option<LogEn
     for (digest, numbers) in calls_by_digest {
         let mut numbers = numbers.into_iter().peekable();
         // The calls before the current copy. A matched one is removed when it is next reached.
-        let mut by_server: VecMap<usize, Vec<usize>> = VecMap::default();
-        let mut by_term: VecMap<(u64, usize), VecDeque<usize>> = VecMap::default();
+        let mut by_server: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+        let mut by_term: BTreeMap<(u64, usize), VecDeque<usize>> = BTreeMap::new();
         for copy in sent.copies_of(digest) {
             while let Some(number) = numbers.next_if(|number| calls[*number].at <= copy.sent) {
                 let StartCall { server, at, .. } = *calls[number];
-                by_server.get_or_insert_with(server, Vec::new).push(number);
+                by_server.entry(server).or_default().push(number);
                 // The entry of a call from before the first recorded RPC was probably sent then.
                 if let Some(term) = entries[number].and_then(|entry| entry.term)
                     && (at >= analysis.rpcs[0].sent || analysis.covers(Source::Entries, at))
                 {
-                    by_term
-                        .get_or_insert_with((term, server), VecDeque::new)
-                        .push_back(number);
+                    by_term.entry((term, server)).or_default().push_back(number);
                 }
             }
             let leader = *leaders.get(&copy.term).unwrap_or(&copy.sender);
@@ -263,7 +260,7 @@ fn find_entries<'a>(analysis: &Analysis<'a>, sent: &SentLog) -> Vec<Option<LogEn
 fn unsent_entry<'a>(
     analysis: &Analysis<'_>,
     call: &'a StartCall,
-    last_accepted: &VecMap<(Option<u64>, usize), Duration>,
+    last_accepted: &BTreeMap<(Option<u64>, usize), Duration>,
 ) -> Option<LogEntry<'a>> {
     let entry = |term| LogEntry {
         call,

@@ -11,7 +11,6 @@ use super::names::{is_commit_index_name, is_index_name};
 use super::observations::{Observations, command_hash};
 use super::request_type::{Request, RequestType};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind, SentEntry};
-use crate::analysis::vec_map::VecMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -329,7 +328,7 @@ fn offset_from_consecutive_requests(
     empty: IntegerValue,
     rpcs: &[RaftRpc],
 ) -> Option<i64> {
-    let mut ends_by_follower: VecMap<_, Vec<i64>> = VecMap::default();
+    let mut ends_by_follower: BTreeMap<_, Vec<i64>> = BTreeMap::new();
     let mut offsets = Vec::new();
     for call in &appends.calls {
         let request = &appends.requests[call.request];
@@ -339,7 +338,8 @@ fn offset_from_consecutive_requests(
         let follower = (appends.term(request), rpcs[call.rpc].to);
         if appends.value(request, slot) == Some(empty) {
             ends_by_follower
-                .get_or_insert_with(follower, Vec::new)
+                .entry(follower)
+                .or_default()
                 .push(count as i64);
         } else if let Some(number) = appends.number(request, slot)
             && let Some(ends) = ends_by_follower.get_mut(&follower)

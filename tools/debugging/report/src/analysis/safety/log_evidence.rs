@@ -10,10 +10,10 @@ use crate::analysis::inference::{AdvertisedLog, Analysis, distinct_leader_reques
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::running_max::RunningMax;
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
-use crate::analysis::vec_map::VecMap;
 use record::CommandEvent;
 use std::cell::OnceCell;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::time::Duration;
 
@@ -112,7 +112,7 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
     /// truncated when they are recorded, so that may not be the prefix's last entry.
     fn last_entry_proved_by(&self, proof: MatchedPrefix<'a>) -> Option<RequiredEntry<'a>> {
         let leader_log = self.sender_log(proof.rpc)?;
-        let &(index, advertised) = leader_log.range(..=proof.last_index).next_back()?;
+        let (&index, advertised) = leader_log.range(..=proof.last_index).next_back()?;
         Some(RequiredEntry {
             index,
             term: advertised.term,
@@ -133,11 +133,12 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
             let next_known = log.range(entry.index..).next();
             next_known.is_some_and(|(_, advertised)| advertised.term == entry.term)
         };
-        let later_terms = (server, entry.proof.rpc.term? + 1)..=(server, max_term);
+        let first_term = Some(entry.proof.rpc.term? + 1).filter(|term| *term <= max_term)?;
+        let later_terms = (server, first_term)..=(server, max_term);
         self.log_evidence()
             .overwrites
             .range(later_terms)
-            .filter(|&&((_, term), overwrite)| {
+            .filter(|&(&(_, term), overwrite)| {
                 let mut leader_logs = self.leader_logs.range((term, 0)..=(term, usize::MAX));
                 overwrite.first_index <= entry.index
                     && !leader_logs.any(|(_, log)| has_same_entry(log))
@@ -202,17 +203,17 @@ struct PossibleOverwrite {
 #[derive(Default)]
 pub(super) struct LogEvidence<'a> {
     /// The proofs for each `(server, leader's term)`, in chronological order.
-    matched: VecMap<(usize, u64), Vec<MatchedPrefix<'a>>>,
+    matched: BTreeMap<(usize, u64), Vec<MatchedPrefix<'a>>>,
     /// The possible overwrite for each `(server, leader's term)`.
-    overwrites: VecMap<(usize, u64), PossibleOverwrite>,
+    overwrites: BTreeMap<(usize, u64), PossibleOverwrite>,
     /// The terms of those overwrites, each from the time at which it became possible.
     overwriting_terms: RunningMax<u64>,
     /// For each term, the highest index that each follower may have accepted from the leader.
-    max_replicated: VecMap<u64, Vec<u64>>,
+    max_replicated: BTreeMap<u64, Vec<u64>>,
     /// For each term, an upper bound for the leader's `matchIndex` of each follower.
-    max_match_index: VecMap<u64, Vec<u64>>,
+    max_match_index: BTreeMap<u64, Vec<u64>>,
     /// For each term, the highest index that its leader may have committed.
-    max_committed: VecMap<u64, u64>,
+    max_committed: BTreeMap<u64, u64>,
     /// For each server, the highest commit index that it has received.
     received_commit: Vec<u64>,
     /// The servers that have received a leader's request whose commit index is unknown.
@@ -378,7 +379,8 @@ impl<'a> LogEvidence<'a> {
             };
             let overwrite =
                 self.overwrites
-                    .get_or_insert_with((rpc.to, term), || PossibleOverwrite {
+                    .entry((rpc.to, term))
+                    .or_insert_with(|| PossibleOverwrite {
                         first_index,
                         since: at,
                     });
@@ -394,8 +396,9 @@ impl<'a> LogEvidence<'a> {
         let server_count = analysis.servers.count;
         let replicated = self
             .max_replicated
-            .get_or_insert_with(term, || vec![0; server_count]);
-        let committed = self.max_committed.get_or_insert_with(term, || 0);
+            .entry(term)
+            .or_insert_with(|| vec![0; server_count]);
+        let committed = self.max_committed.entry(term).or_default();
         if rpc.kind == RpcKind::Snapshot {
             update_max(committed, rpc.index);
         }
@@ -458,7 +461,8 @@ impl<'a> LogEvidence<'a> {
             };
             let match_indexes = self
                 .max_match_index
-                .get_or_insert_with(term, || vec![0; analysis.servers.count]);
+                .entry(term)
+                .or_insert_with(|| vec![0; analysis.servers.count]);
             update_max(&mut match_indexes[rpc.to], Some(match_index));
         }
         if rpc.kind == RpcKind::Vote && !is_rejected {
@@ -468,7 +472,7 @@ impl<'a> LogEvidence<'a> {
 
     /// Stores `prefix`, unless an earlier proof is at least as long and at least as durable.
     fn add_matched_prefix(&mut self, server: usize, term: u64, prefix: MatchedPrefix<'a>) {
-        let prefixes = self.matched.get_or_insert_with((server, term), Vec::new);
+        let prefixes = self.matched.entry((server, term)).or_default();
         let comparable = prefixes
             .iter()
             .rfind(|other| other.kind.is_persisted() || !prefix.kind.is_persisted());
@@ -501,7 +505,7 @@ impl<'a> LogEvidence<'a> {
             _ => return None,
         };
 
-        let Some(&(commit_term, _)) = self.max_committed.iter().find(|(_, last)| *last >= index)
+        let Some((&commit_term, _)) = self.max_committed.iter().find(|(_, last)| **last >= index)
         else {
             // If another server sent this commit index, that server is to blame.
             if self.received_commit[server] >= index {

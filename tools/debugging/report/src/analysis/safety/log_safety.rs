@@ -7,9 +7,9 @@ use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::{Analysis, distinct_leader_requests};
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
-use crate::analysis::vec_map::{VecMap, VecSet};
 use record::{CommandEvent, CommandStage};
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// How long an AppendEntries handler takes to return after it has woken the thread that applies
@@ -291,12 +291,12 @@ pub(crate) fn find_late_append(
 #[derive(Clone, Default)]
 struct PossibleEntries {
     /// The `(index, term)` of each entry that a leader sent to the server.
-    received: VecSet<(u64, u64)>,
+    received: BTreeSet<(u64, u64)>,
     /// The highest index covered by a snapshot or by a request whose entries are not all known.
     /// The server may have any entry up to this index.
     unknown_up_to: u64,
     /// The terms in which the server may have been the leader, and so may have created entries.
-    leader_terms: VecSet<u64>,
+    leader_terms: BTreeSet<u64>,
 }
 
 impl PossibleEntries {
@@ -322,8 +322,8 @@ impl PossibleEntries {
 
     /// Whether the server may have the entry with this index and term.
     fn may_contain(&self, index: u64, term: u64) -> bool {
-        self.received.contains_key(&(index, term))
-            || self.leader_terms.contains_key(&term)
+        self.received.contains(&(index, term))
+            || self.leader_terms.contains(&term)
             || self.unknown_up_to >= index
     }
 
@@ -529,9 +529,8 @@ pub(crate) fn can_check_commit_indexes(input: &Analysis<'_>) -> bool {
     let is_understood = |rpc: &RaftRpc| {
         let log_end = input
             .sender_log(rpc)
-            .and_then(VecMap::last_key)
-            .copied()
-            .unwrap_or(0);
+            .and_then(BTreeMap::last_key_value)
+            .map_or(0, |(index, _)| *index);
         let is_commit_within_log = rpc.commit.unwrap_or(0) <= log_end;
         (rpc.last_index().is_some() || rpc.is_heartbeat_without_log_position())
             && rpc.term.is_some()
@@ -548,10 +547,14 @@ pub(super) fn find_conflicting_apply(analysis: &Analysis<'_>) -> Option<Diagnosi
     }
     let commands = &analysis.servers.marks;
     let applies = || commands.iter().filter(|event| event.is_applied());
-    let mut first_applied = VecMap::default();
-    let mut conflicting_indexes = VecSet::default();
+    let mut first_applied = BTreeMap::new();
+    let mut conflicting_indexes = BTreeSet::new();
     for apply in applies() {
-        if *first_applied.get_or_insert_with(apply.index, || &apply.command) != &apply.command {
+        if *first_applied
+            .entry(apply.index)
+            .or_insert_with(|| &apply.command)
+            != &apply.command
+        {
             conflicting_indexes.insert(apply.index);
         }
     }
@@ -563,18 +566,19 @@ pub(super) fn find_conflicting_apply(analysis: &Analysis<'_>) -> Option<Diagnosi
     }
 
     // The term in which each `(index, command)` was started, or `None` if there were several.
-    let mut start_terms: VecMap<(u64, &str), Option<u64>> = VecMap::default();
+    let mut start_terms: BTreeMap<(u64, &str), Option<u64>> = BTreeMap::new();
     for event in commands.iter() {
         if let CommandStage::Started(term) = event.step {
-            let known =
-                start_terms.get_or_insert_with((event.index, &event.command), || Some(term));
+            let known = start_terms
+                .entry((event.index, &event.command))
+                .or_insert_with(|| Some(term));
             if *known != Some(term) {
                 *known = None;
             }
         }
     }
     applies()
-        .filter(|apply| conflicting_indexes.contains_key(&apply.index))
+        .filter(|apply| conflicting_indexes.contains(&apply.index))
         .find_map(|apply| {
             let applied_term = (*start_terms.get(&(apply.index, &apply.command))?)?;
             check_applied_entry(analysis, apply, applied_term)
@@ -701,13 +705,15 @@ fn may_have_committed_as_leader(analysis: &Analysis<'_>, apply: &CommandEvent) -
     if requests().any(|rpc| rpc.commit >= index) {
         return true;
     }
-    let mut first_acceptances = VecMap::default();
+    let mut first_acceptances = BTreeMap::new();
     for rpc in requests() {
         if rpc.last_index() >= index && rpc.may_have_succeeded_by(apply.at) {
-            first_acceptances.get_or_insert_with((rpc.term, rpc.to), || rpc.ended);
+            first_acceptances
+                .entry((rpc.term, rpc.to))
+                .or_insert_with(|| rpc.ended);
         }
     }
-    first_acceptances.iter().any(|&((term, _), ended)| {
+    first_acceptances.iter().any(|(&(term, _), &ended)| {
         !requests().any(|rpc| rpc.term == term && rpc.commit.is_some() && Some(rpc.sent) > ended)
     })
 }

@@ -7,8 +7,8 @@ use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::facts::{Fact, Role};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
-use crate::analysis::vec_map::{VecMap, VecSet};
 use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 pub(crate) const REJECT_STALE_TERM_RULE: &str =
@@ -35,10 +35,10 @@ pub(super) fn find_term_regression(analysis: &Analysis<'_>) -> Option<Diagnosis>
         return None;
     }
 
-    let mut first_facts: VecMap<(usize, u64, usize, bool), &Fact<'_>> = VecMap::default();
+    let mut first_facts: BTreeMap<(usize, u64, usize, bool), &Fact<'_>> = BTreeMap::new();
     for fact in analysis.facts.iter().filter(|fact| fact.is_certain) {
         let key = (fact.server, fact.term, fact.incarnation, fact.is_persisted);
-        first_facts.get_or_insert_with(key, || fact);
+        first_facts.entry(key).or_insert_with(|| fact);
     }
     let regressions = suspects.into_iter().filter_map(|fact| {
         // Only a request that the server sent or accepted proves that it was in the old term.
@@ -110,7 +110,7 @@ fn diagnose_term_regression(
 
 /// For each server and term in which it was the leader, returns the first fact that proves it.
 fn first_leader_facts<'f, 'a>(analysis: &'f Analysis<'a>) -> impl Iterator<Item = &'f Fact<'a>> {
-    let mut seen = VecSet::default();
+    let mut seen = BTreeSet::new();
     analysis
         .facts
         .iter()
@@ -194,13 +194,13 @@ pub(super) fn find_double_vote(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let votes = collect_cast_votes(analysis);
     let leaders = LazyCell::new(|| LeadersByTerm::new(analysis));
     // Each server's first vote for each candidate, by term and voter.
-    let mut earlier_votes: VecMap<(u64, usize), Vec<&CastVote<'_>>> = VecMap::default();
+    let mut earlier_votes: BTreeMap<(u64, usize), Vec<&CastVote<'_>>> = BTreeMap::new();
     let mut double_votes = Vec::new();
     for second in &votes {
         let Some(term) = second.request.term else {
             continue;
         };
-        let earlier = earlier_votes.get_or_insert_with((term, second.voter), Vec::new);
+        let earlier = earlier_votes.entry((term, second.voter)).or_default();
         let candidate = second.request.from;
         if earlier.iter().any(|vote| vote.request.from == candidate) {
             continue;

@@ -142,7 +142,13 @@ fn has_settled_older_terms(analysis: &ServiceAnalysis<'_, '_>, append: &RaftRpc)
         .into_iter()
         .flat_map(|log| log.iter());
     let first_own = log.find(|(_, entry)| Some(entry.term) == append.term);
-    let is_newest = || analysis.leader_logs.last_key().map(|(term, _)| *term) == append.term;
+    let is_newest = || {
+        analysis
+            .leader_logs
+            .last_key_value()
+            .map(|((term, _), _)| *term)
+            == append.term
+    };
     match first_own {
         Some((index, _)) => append.commit >= Some(*index),
         None => is_newest(),

@@ -2,11 +2,11 @@
 
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::diagnosis::Diagnosis;
+use std::collections::BTreeSet;
 
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::safety::terms::{REJECT_STALE_TERM_RULE, STALE_SNAPSHOT_TERM_HELP};
-use crate::analysis::vec_map::VecSet;
 use record::{CommandStage, ObservedState};
 
 use std::time::Duration;
@@ -89,8 +89,8 @@ pub(super) fn find_accepted_stale_append(analysis: &Analysis<'_>) -> Option<Diag
 /// Finds a server whose `start` accepted a command in a term in which it never requested votes.
 pub(super) fn find_start_without_election(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let rpcs = analysis.complete_rpcs()?;
-    let mut candidates = VecSet::default();
-    let mut election_terms = VecSet::default();
+    let mut candidates = BTreeSet::new();
+    let mut election_terms = BTreeSet::new();
     for rpc in rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Vote) {
         candidates.insert((rpc.term?, rpc.from));
         election_terms.insert(rpc.term?);
@@ -101,7 +101,7 @@ pub(super) fn find_start_without_election(analysis: &Analysis<'_>) -> Option<Dia
         };
         let server = start.server;
         // Nothing can be proved about a term that appears in no RequestVote.
-        if candidates.contains_key(&(term, server)) || !election_terms.contains_key(&term) {
+        if candidates.contains(&(term, server)) || !election_terms.contains(&term) {
             return None;
         }
         let summary = format!(
