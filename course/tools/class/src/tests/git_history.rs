@@ -206,3 +206,22 @@ fn a_commit_replaces_an_archive_that_was_on_time_only_for_lack_of_a_mark() {
     class.create_history("handins/abell", &COMMITS);
     class.run_expecting_points("", &["9", ""]);
 }
+
+#[test]
+fn a_commit_that_was_too_late_can_count_after_the_history_is_rewritten() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    let too_late = (
+        "Anna",
+        ON_TIME_UNIX_SECONDS + 5 * DAY,
+        "raft.rs",
+        "//////////",
+    );
+    // The newest commit is always read, so the best solution is in an earlier one.
+    let newest = ("Anna", ON_TIME_UNIX_SECONDS + 6 * DAY, "raft.rs", "////");
+    class.create_history("handins/abell", &[COMMITS[0], too_late, newest]);
+    class.run_expecting_points(&format!("{LATE_RULE_ARGS} --attempt best"), &["2", ""]);
+
+    fs::remove_dir_all(class.path("handins/abell")).unwrap();
+    class.create_history("handins/abell", &[COMMITS[0], newest]);
+    class.run_expecting_points("--due 2026-12-10", &["10", ""]);
+}
