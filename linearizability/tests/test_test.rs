@@ -8,9 +8,7 @@
 
 #[path = "test_test/brute_force.rs"]
 mod brute_force;
-#[path = "../examples/history/cas.rs"]
-mod cas;
-#[path = "test_test/register.rs"]
+#[path = "../examples/history/register.rs"]
 mod register;
 
 use std::collections::BTreeMap;
@@ -20,7 +18,6 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use cas::{CasInput, CasModel, CasOutput};
 use linearizability::{
     CheckResult, Event, Kind, KvInput, KvModel, KvOp, KvOutput, Model, Operation, check_events,
     check_events_timeout, check_operations, check_operations_timeout, explain_operations,
@@ -28,11 +25,14 @@ use linearizability::{
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{RngExt, SeedableRng};
-use register::{RegisterInput, RegisterModel};
+use register::{RegisterInput, RegisterOperation, RegisterOutput, Registers, Request, ValueId};
 
 type KvOperation = Operation<KvInput, KvOutput>;
 type KvEvent = Event<KvInput, KvOutput>;
-type RegisterOperation = Operation<RegisterInput, u64>;
+type RegisterEvent = Event<RegisterInput, RegisterOutput>;
+
+/// The model of a register that is initially zero.
+const REGISTER: Registers = Registers { initial_value: 0 };
 
 /// A timeout that no check in these tests comes close to, unless the check would never finish.
 const GENEROUS_TIMEOUT: Duration = Duration::from_secs(60);
@@ -72,20 +72,25 @@ fn append(key: &str, value: &str, call: i64, ret: i64) -> KvOperation {
     kv_operation(KvOp::Append, key, value, call, "", ret)
 }
 
-fn read(output: u64, call: i64, ret: i64) -> RegisterOperation {
+/// Addresses a request to the only register that these tests use.
+fn to_input(request: Request) -> RegisterInput {
+    RegisterInput { key: 0, request }
+}
+
+fn read(value: ValueId, call: i64, ret: i64) -> RegisterOperation {
     Operation {
-        input: RegisterInput::Read,
+        input: to_input(Request::Read),
         call,
-        output,
+        output: RegisterOutput::Read(value),
         ret,
     }
 }
 
-fn write(value: u64, call: i64, ret: i64) -> RegisterOperation {
+fn write(value: ValueId, call: i64, ret: i64) -> RegisterOperation {
     Operation {
-        input: RegisterInput::Write(value),
+        input: to_input(Request::Write(value)),
         call,
-        output: 0,
+        output: RegisterOutput::Written,
         ret,
     }
 }
@@ -97,25 +102,13 @@ fn to_events<I: Clone, O: Clone>(history: &[Operation<I, O>]) -> Vec<Event<I, O>
     for (index, operation) in history.iter().enumerate() {
         // Scramble the IDs, because the checker must not depend on their order or size.
         let id = (index as u64).wrapping_mul(0x9E37_79B9_7F4A_7C15);
-        events.push((
-            operation.call,
-            0,
-            Event::Call {
-                id,
-                input: operation.input.clone(),
-            },
-        ));
-        events.push((
-            operation.ret,
-            1,
-            Event::Return {
-                id,
-                output: operation.output.clone(),
-            },
-        ));
+        let input = operation.input.clone();
+        let output = operation.output.clone();
+        events.push((operation.call, Event::Call { id, input }));
+        events.push((operation.ret, Event::Return { id, output }));
     }
-    events.sort_by_key(|&(time, rank, _)| (time, rank));
-    events.into_iter().map(|(_, _, event)| event).collect()
+    events.sort_by_key(|(time, event)| (*time, matches!(event, Event::Return { .. })));
+    events.into_iter().map(|(_, event)| event).collect()
 }
 
 /// Asserts that all four `check_` functions return the expected result, and that reversing the
@@ -157,21 +150,6 @@ fn assert_check_result<M>(
         expected,
         "{case}: {events:#?}"
     );
-}
-
-fn cas_operation(
-    expected: u64,
-    new: u64,
-    output: CasOutput,
-    call: i64,
-    ret: i64,
-) -> Operation<CasInput, CasOutput> {
-    Operation {
-        input: CasInput::CompareAndSet { expected, new },
-        call,
-        output,
-        ret,
-    }
 }
 
 #[test]
@@ -217,7 +195,7 @@ fn intervals_are_closed() {
     assert_check_result(&KvModel, &instant, true, "all at one instant, in any order");
     let chain = [write(1, 0, 1), write(2, 1, 2), read(1, 2, 3)];
     assert_check_result(
-        &RegisterModel,
+        &REGISTER,
         &chain,
         true,
         "the second write may come first, though barely",
@@ -230,7 +208,7 @@ fn intervals_are_closed() {
         read(1, 6, 7),
     ];
     assert_check_result(
-        &RegisterModel,
+        &REGISTER,
         &broken_chain,
         false,
         "nothing writes the first value again",
@@ -240,7 +218,7 @@ fn intervals_are_closed() {
         read(0, i64::MIN, 0),
         read(1, 0, i64::MAX),
     ];
-    assert_check_result(&RegisterModel, &extremes, true, "extreme times are allowed");
+    assert_check_result(&REGISTER, &extremes, true, "extreme times are allowed");
 }
 
 #[test]
@@ -323,78 +301,20 @@ fn long_kv_histories_are_checked_correctly() {
         println!("{} operations: {:?}", history.len(), started.elapsed());
         assert!(check_events(&KvModel, &to_events(&history)), "seed {seed}");
 
-        corrupt_last_get(&mut history);
+        // Make the history illegal, by truncating the output of the last get of a long value.
+        let is_long = |get: &&mut KvOperation| get.output.value.len() > 8;
+        history
+            .iter_mut()
+            .rfind(is_long)
+            .unwrap()
+            .output
+            .value
+            .pop();
         assert_eq!(
             check_operations_timeout(&KvModel, &history, GENEROUS_TIMEOUT),
             CheckResult::Illegal,
             "seed {seed}"
         );
-    }
-}
-
-/// Makes a history illegal by truncating the output of its last get that read a long value.
-fn corrupt_last_get(history: &mut [KvOperation]) {
-    let last = history
-        .iter_mut()
-        .rfind(|operation| operation.output.value.len() > 8)
-        .unwrap();
-    last.output.value.pop();
-}
-
-/// Benchmarks the checker and prints a table. Run it with
-/// `cargo test -p linearizability --test test_test cost -- --ignored --nocapture`.
-#[test]
-#[ignore = "this is a benchmark"]
-fn print_cost_table() {
-    fn fastest_check_time(check: impl Fn() -> CheckResult, expected: CheckResult) -> Duration {
-        let time = |_| {
-            let started = Instant::now();
-            assert_eq!(check(), expected);
-            started.elapsed()
-        };
-        (0..20).map(time).min().unwrap()
-    }
-    println!("| History | Linearizable | One wrong output |\n| --- | ---: | ---: |");
-    for (clients, operations) in [
-        (15, 100),
-        (15, 1000),
-        (15, 10_000),
-        (15, 100_000),
-        (1, 5000),
-        (5, 5000),
-        (20, 5000),
-        (50, 5000),
-    ] {
-        let mut history = random_kv_history(1, clients, operations, 10);
-        let legal = fastest_check_time(
-            || check_operations_timeout(&KvModel, &history, GENEROUS_TIMEOUT),
-            CheckResult::Ok,
-        );
-        corrupt_last_get(&mut history);
-        let illegal = fastest_check_time(
-            || check_operations_timeout(&KvModel, &history, GENEROUS_TIMEOUT),
-            CheckResult::Illegal,
-        );
-        let noun = if clients == 1 { "client" } else { "clients" };
-        println!("| {operations} operations, {clients} {noun} | {legal:.1?} | {illegal:.1?} |");
-    }
-    for writes in [4, 8, 12, 16] {
-        // All writes overlap. Then a compare-and-set finds a value that none of them wrote.
-        let write = |value| Operation {
-            input: CasInput::Write(value),
-            call: 0,
-            output: CasOutput::Written,
-            ret: 1,
-        };
-        let history: Vec<_> = (0..writes)
-            .map(write)
-            .chain([cas_operation(writes, 0, CasOutput::Set(true), 2, 3)])
-            .collect();
-        let illegal = fastest_check_time(
-            || check_operations_timeout(&CasModel, &history, GENEROUS_TIMEOUT),
-            CheckResult::Illegal,
-        );
-        println!("| worst case, {writes} concurrent writes | | {illegal:.1?} |");
     }
 }
 
@@ -514,26 +434,16 @@ fn the_timeout_is_checked_at_every_model_step() {
 fn zero_and_maximum_timeouts_work() {
     let legal = [put("x", "a", 0, 1)];
     let illegal = [get("x", "a", 0, 1)];
-    assert_eq!(
-        check_operations_timeout(&KvModel, &legal, Duration::ZERO),
-        CheckResult::Unknown
-    );
-    assert_eq!(
-        check_operations_timeout(&KvModel, &illegal, Duration::ZERO),
-        CheckResult::Unknown
-    );
-    assert_eq!(
-        check_operations_timeout(&KvModel, &[], Duration::ZERO),
-        CheckResult::Ok
-    );
-    assert_eq!(
-        check_operations_timeout(&KvModel, &legal, Duration::MAX),
-        CheckResult::Ok
-    );
-    assert_eq!(
-        check_operations_timeout(&KvModel, &illegal, Duration::MAX),
-        CheckResult::Illegal
-    );
+    for (history, timeout, expected) in [
+        (&legal[..], Duration::ZERO, CheckResult::Unknown),
+        (&illegal, Duration::ZERO, CheckResult::Unknown),
+        (&[], Duration::ZERO, CheckResult::Ok),
+        (&legal, Duration::MAX, CheckResult::Ok),
+        (&illegal, Duration::MAX, CheckResult::Illegal),
+    ] {
+        let result = check_operations_timeout(&KvModel, history, timeout);
+        assert_eq!(result, expected, "{timeout:?} for {history:?}");
+    }
 }
 
 #[test]
@@ -603,15 +513,18 @@ fn visited_configurations_are_not_searched_again() {
     );
 }
 
-fn call_event(id: u64) -> Event<RegisterInput, u64> {
+fn call_event(id: u64) -> RegisterEvent {
     Event::Call {
         id,
-        input: RegisterInput::Read,
+        input: to_input(Request::Read),
     }
 }
 
-fn return_event(id: u64) -> Event<RegisterInput, u64> {
-    Event::Return { id, output: 0 }
+fn return_event(id: u64) -> RegisterEvent {
+    Event::Return {
+        id,
+        output: RegisterOutput::Read(0),
+    }
 }
 
 #[test]
@@ -653,14 +566,14 @@ fn malformed_histories_panic_and_name_the_event() {
         ),
     ];
     for (history, expected_message) in cases {
-        let panic = catch_unwind(|| check_events(&RegisterModel, &history)).unwrap_err();
+        let panic = catch_unwind(|| check_events(&REGISTER, &history)).unwrap_err();
         assert_eq!(
             *panic.downcast_ref::<String>().unwrap(),
             format!("malformed history: {expected_message}")
         );
     }
     let history = [read(0, 3, 4), read(0, 6, 5)];
-    let panic = catch_unwind(|| check_operations(&RegisterModel, &history)).unwrap_err();
+    let panic = catch_unwind(|| check_operations(&REGISTER, &history)).unwrap_err();
     let expected_message = "malformed history: operation 1 returns at 5, before its call at 6";
     assert_eq!(*panic.downcast_ref::<String>().unwrap(), expected_message);
 }
@@ -670,13 +583,10 @@ struct DroppedReturnsModel;
 
 impl Model for DroppedReturnsModel {
     type Input = RegisterInput;
-    type Output = u64;
+    type Output = RegisterOutput;
     type State = u64;
 
-    fn partition_event<'a>(
-        &self,
-        history: &'a [Event<RegisterInput, u64>],
-    ) -> Vec<Vec<&'a Event<RegisterInput, u64>>> {
+    fn partition_event<'a>(&self, history: &'a [RegisterEvent]) -> Vec<Vec<&'a RegisterEvent>> {
         vec![
             history
                 .iter()
@@ -689,7 +599,7 @@ impl Model for DroppedReturnsModel {
         0
     }
 
-    fn step(&self, state: &u64, _: &RegisterInput, _: &u64) -> Option<u64> {
+    fn step(&self, state: &u64, _: &RegisterInput, _: &RegisterOutput) -> Option<u64> {
         Some(*state)
     }
 }

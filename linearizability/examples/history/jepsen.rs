@@ -1,25 +1,61 @@
 //! Converts a Jepsen history of register operations into operations for the checker.
 
-use crate::cas::{CasInput, CasOutput};
 use crate::edn::{Entry, as_pair, get_field, name_or_empty, read_entries};
-use crate::register::{KeyedInput, KeyedRegisters};
+use crate::register::{
+    RegisterInput, RegisterOperation, RegisterOutput, Registers, Request, ValueId,
+};
 use clojure_reader::edn::Edn;
+use indexmap::IndexSet;
 use linearizability::Operation;
 use std::collections::HashMap;
 
 /// The return time of an operation that never got a reply.
-const PENDING_RETURN_TIME: i64 = i64::MAX;
+pub const PENDING_RETURN_TIME: i64 = i64::MAX;
+
+/// The ID of `nil`, which is also the key of the register in a history without keys.
+const NIL: ValueId = 0;
 
 /// The time that is assumed to pass between consecutive entries, if the file has no timestamps.
 const DEFAULT_ENTRY_INTERVAL_NANOS: i64 = 1000;
 
 /// A parsed history, and the model to check it against.
-#[derive(Default)]
 pub struct History {
-    pub registers: KeyedRegisters,
-    pub operations: Vec<Operation<KeyedInput, CasOutput>>,
+    pub registers: Registers,
+    pub operations: Vec<RegisterOperation>,
     /// The name of the client that ran each operation.
     pub clients: Vec<String>,
+    /// The EDN text of each key and value, indexed by its ID.
+    values: IndexSet<String>,
+}
+
+impl History {
+    /// Sets the value that each register starts with.
+    pub fn set_initial_value(&mut self, text: String) {
+        self.registers.initial_value = self.values.insert_full(text).0;
+    }
+
+    /// Describes the operation at `index`, as in "7: cas 4 5".
+    pub fn describe(&self, index: usize) -> String {
+        let Operation { input, output, .. } = self.operations[index];
+        let key = match input.key {
+            NIL => String::new(),
+            key => format!("{}: ", self.values[key]),
+        };
+        let request = match input.request {
+            Request::Read => "read".to_string(),
+            Request::Write(value) => format!("write {}", self.values[value]),
+            Request::CompareAndSet { expected, new } => {
+                format!("cas {} {}", self.values[expected], self.values[new])
+            }
+        };
+        match output {
+            RegisterOutput::Read(value) => {
+                format!("{key}{request} \u{2192} {}", self.values[value])
+            }
+            RegisterOutput::Written | RegisterOutput::Set(_) => format!("{key}{request}"),
+            RegisterOutput::Unknown => format!("{key}{request} \u{2192} ?"),
+        }
+    }
 }
 
 /// Parses a history, which is a series of EDN maps or a single list of them. An error message gives
@@ -65,7 +101,7 @@ struct HistoryBuilder {
 
 /// An operation that has been called but has not completed.
 struct Invocation {
-    input: KeyedInput,
+    input: RegisterInput,
     /// The index of the call in [`HistoryBuilder::times`].
     time_index: i64,
 }
@@ -86,7 +122,12 @@ impl HistoryBuilder {
             has_keys,
             times: Vec::new(),
             invocations: HashMap::new(),
-            history: History::default(),
+            history: History {
+                registers: Registers { initial_value: NIL },
+                operations: Vec::new(),
+                clients: Vec::new(),
+                values: IndexSet::from(["nil".to_string()]),
+            },
         }
     }
 
@@ -143,11 +184,11 @@ impl HistoryBuilder {
             ));
         }
         let (output, ret) = match (entry_type, invocation.input.request) {
-            ("fail", _) | ("info", CasInput::Read) => return Ok(()),
-            ("info", _) => (CasOutput::Unknown, PENDING_RETURN_TIME),
-            ("ok", CasInput::Read) => (CasOutput::Read(Some(self.intern(value))), time_index),
-            ("ok", CasInput::Write(_)) => (CasOutput::Written, time_index),
-            ("ok", CasInput::CompareAndSet { .. }) => (CasOutput::Set(true), time_index),
+            ("fail", _) | ("info", Request::Read) => return Ok(()),
+            ("info", _) => (RegisterOutput::Unknown, PENDING_RETURN_TIME),
+            ("ok", Request::Read) => (RegisterOutput::Read(self.intern(value)), time_index),
+            ("ok", Request::Write(_)) => (RegisterOutput::Written, time_index),
+            ("ok", Request::CompareAndSet { .. }) => (RegisterOutput::Set(true), time_index),
             _ => return Err(":type must be :invoke, :ok, :fail or :info".to_string()),
         };
         self.push_operation(process, invocation, output, ret);
@@ -159,29 +200,30 @@ impl HistoryBuilder {
         function: &str,
         key: &Edn<'_>,
         value: &Edn<'_>,
-    ) -> Result<KeyedInput, String> {
+    ) -> Result<RegisterInput, String> {
         let request = match (function, as_pair(value)) {
-            ("read", _) => CasInput::Read,
-            ("write", _) => CasInput::Write(self.intern(value)),
-            ("cas", Some((expected, new))) => CasInput::CompareAndSet {
+            ("read", _) => Request::Read,
+            ("write", _) => Request::Write(self.intern(value)),
+            ("cas", Some((expected, new))) => Request::CompareAndSet {
                 expected: self.intern(expected),
                 new: self.intern(new),
             },
             _ => return Err(":f must be :read, :write, or :cas with a pair of values".to_string()),
         };
         let key = self.intern(key);
-        Ok(KeyedInput { key, request })
+        Ok(RegisterInput { key, request })
     }
 
-    fn intern(&mut self, value: &Edn<'_>) -> u64 {
-        self.history.registers.intern(value.to_string())
+    /// Returns the ID of a key or value, and assigns one if it is new.
+    fn intern(&mut self, value: &Edn<'_>) -> ValueId {
+        self.history.values.insert_full(value.to_string()).0
     }
 
     fn push_operation(
         &mut self,
         process: i64,
         invocation: Invocation,
-        output: CasOutput,
+        output: RegisterOutput,
         ret: i64,
     ) {
         self.history.operations.push(Operation {
@@ -197,8 +239,13 @@ impl HistoryBuilder {
     /// operations, and each operation's `call` and `ret` are converted from indexes to times.
     fn finish(mut self) -> History {
         for (process, invocation) in std::mem::take(&mut self.invocations) {
-            if invocation.input.request != CasInput::Read {
-                self.push_operation(process, invocation, CasOutput::Unknown, PENDING_RETURN_TIME);
+            if invocation.input.request != Request::Read {
+                self.push_operation(
+                    process,
+                    invocation,
+                    RegisterOutput::Unknown,
+                    PENDING_RETURN_TIME,
+                );
             }
         }
         make_times_distinct(&mut self.times);
@@ -244,26 +291,18 @@ mod tests {
 ";
 
     fn is_linearizable(text: &str) -> bool {
-        let History {
-            registers,
-            operations,
-            ..
-        } = parse_history(text).unwrap();
-        check_operations(&registers, &operations)
+        let history = parse_history(text).unwrap();
+        check_operations(&history.registers, &history.operations)
     }
 
     #[test]
     fn a_stale_read_is_found_in_every_file_layout() {
-        let History {
-            operations,
-            clients,
-            ..
-        } = parse_history(STALE_READ_HISTORY).unwrap();
+        let history = parse_history(STALE_READ_HISTORY).unwrap();
         assert_eq!(
-            clients,
+            history.clients,
             ["process 0", "process 1", "process 2", "process 0"]
         );
-        assert_eq!(operations[2].ret, i64::MAX);
+        assert_eq!(history.operations[2].ret, i64::MAX);
         let list = format!("[{STALE_READ_HISTORY}]");
         for text in [
             STALE_READ_HISTORY,
@@ -306,14 +345,10 @@ mod tests {
     fn the_initial_value_can_be_changed() {
         let text = "{:process 0, :type :invoke, :f :cas, :value [0 3]} \
             {:process 0, :type :ok, :f :cas, :value [0 3]}";
-        let History {
-            mut registers,
-            operations,
-            ..
-        } = parse_history(text).unwrap();
-        assert!(!check_operations(&registers, &operations));
-        registers.set_initial_value(normalize_value(" 0 ").unwrap());
-        assert!(check_operations(&registers, &operations));
+        assert!(!is_linearizable(text));
+        let mut history = parse_history(text).unwrap();
+        history.set_initial_value(normalize_value(" 0 ").unwrap());
+        assert!(check_operations(&history.registers, &history.operations));
         assert_eq!(normalize_value("[1 \"a b\"]").unwrap(), "[1 \"a b\"]");
         for invalid in ["", "0 1", "[0"] {
             assert!(normalize_value(invalid).is_err(), "{invalid}");

@@ -18,14 +18,12 @@
 //! The exit code is 0 if the history is linearizable, 1 if it is not, and 2 after an error or a
 //! timeout.
 
-mod cas;
 mod edn;
 mod jepsen;
 mod page;
 mod register;
 
 use encoding_rs_io::DecodeReaderBytes;
-use jepsen::History;
 use linearizability::{CheckResult, explain_operations};
 use std::ffi::OsString;
 use std::fs::File;
@@ -93,25 +91,15 @@ fn check_and_report(arguments: &Arguments) -> Result<CheckResult, String> {
     let text = File::open(&arguments.history_path)
         .and_then(|file| read_to_string(DecodeReaderBytes::new(file)))
         .map_err(|e| format!("cannot read {history_name}: {e}"))?;
-    let History {
-        mut registers,
-        operations,
-        clients,
-    } = jepsen::parse_history(&text).map_err(|e| format!("{history_name}: {e}"))?;
+    let mut history = jepsen::parse_history(&text).map_err(|e| format!("{history_name}: {e}"))?;
     if let Some(value) = &arguments.initial_value {
         let value = edn::normalize_value(&value.to_string_lossy())
             .map_err(|e| format!("--start {}: {e}", value.display()))?;
-        registers.set_initial_value(value);
+        history.set_initial_value(value);
     }
 
-    let explanation = explain_operations(&registers, &operations, SEARCH_TIMEOUT);
-    let html = page::render_html(
-        &history_name,
-        &registers,
-        &operations,
-        &clients,
-        &explanation,
-    );
+    let explanation = explain_operations(&history.registers, &history.operations, SEARCH_TIMEOUT);
+    let html = page::render_html(&history_name, &history, &explanation);
     std::fs::write(&arguments.report_path, html)
         .map_err(|e| format!("cannot write {report_name}: {e}"))?;
 
@@ -120,7 +108,8 @@ fn check_and_report(arguments: &Arguments) -> Result<CheckResult, String> {
         CheckResult::Illegal => "not linearizable",
         CheckResult::Unknown => "not decided within a minute",
     };
-    println!("{} operations: {summary}\n{report_name}", operations.len());
+    let count = history.operations.len();
+    println!("{count} operations: {summary}\n{report_name}");
     if arguments.initial_value.is_none() && explanation.result == CheckResult::Illegal {
         println!(
             "This assumes that each register starts as nil. If it starts as 0, add --start 0."

@@ -3,20 +3,16 @@
 #[path = "../../../tools/debugging/report/src/page/script.rs"]
 mod script;
 
-use linearizability::{CheckResult, Explanation, Model, Operation, Violation};
+use crate::jepsen::{History, PENDING_RETURN_TIME};
+use crate::register::RegisterOperation;
+use indexmap::IndexMap;
+use linearizability::{CheckResult, Explanation, Violation};
 use script::{HTML_TEMPLATE, PAGE_SCRIPT};
 use serde_json::{Value, json};
 
-/// Renders the report for a history of any model. `clients` has the name of the client that ran
-/// each operation. Times are interpreted as nanoseconds.
-pub fn render_html<M: Model>(
-    title: &str,
-    model: &M,
-    history: &[Operation<M::Input, M::Output>],
-    clients: &[String],
-    explanation: &Explanation,
-) -> String {
-    let data = build_page_data(title, model, history, clients, explanation)
+/// Renders the report for a history. Times are interpreted as nanoseconds.
+pub fn render_html(title: &str, history: &History, explanation: &Explanation) -> String {
+    let data = build_page_data(title, history, explanation)
         .to_string()
         .replace('<', "\\u003c");
     let title = title.replace('&', "&amp;").replace('<', "&lt;");
@@ -28,13 +24,7 @@ pub fn render_html<M: Model>(
 
 /// Builds the JSON that the report's script displays. The `page` module of the `report` crate
 /// documents its fields.
-fn build_page_data<M: Model>(
-    title: &str,
-    model: &M,
-    history: &[Operation<M::Input, M::Output>],
-    clients: &[String],
-    explanation: &Explanation,
-) -> Value {
+fn build_page_data(title: &str, history: &History, explanation: &Explanation) -> Value {
     let violations = &explanation.violations;
     let findings: Vec<Value> = violations.iter().map(counterexample_json).collect();
     let first_stuck = violations
@@ -45,13 +35,13 @@ fn build_page_data<M: Model>(
         (CheckResult::Ok, _) => "linearizable".to_string(),
         (CheckResult::Illegal, Some(index)) => format!(
             "not linearizable: no order of the operations explains {}: {}",
-            clients[index],
-            model.describe(&history[index].input, &history[index].output)
+            history.clients[index],
+            history.describe(index)
         ),
         (CheckResult::Illegal, None) => "not linearizable".to_string(),
         (CheckResult::Unknown, _) => "not decided: the check timed out".to_string(),
     };
-    let axis = TimeAxis::from_history(history);
+    let axis = TimeAxis::from_history(&history.operations);
     json!({
         "name": title,
         "description": title,
@@ -64,7 +54,7 @@ fn build_page_data<M: Model>(
         "story": [],
         "storyLeftOut": 0,
         "sought": "",
-        "lanes": build_client_lanes(model, history, clients, &axis),
+        "lanes": build_client_lanes(history, &axis),
         "logs": [],
         "clientIds": [],
         "messages": { "methods": [], "outcomes": [], "first": 0, "contents": [], "votes": [] },
@@ -95,7 +85,7 @@ struct TimeAxis {
 }
 
 impl TimeAxis {
-    fn from_history<I, O>(history: &[Operation<I, O>]) -> TimeAxis {
+    fn from_history(history: &[RegisterOperation]) -> TimeAxis {
         let start_nanos = history
             .iter()
             .map(|operation| operation.call)
@@ -104,7 +94,7 @@ impl TimeAxis {
         let end_nanos = history
             .iter()
             .flat_map(|operation| [operation.call, operation.ret])
-            .filter(|&time| time != i64::MAX)
+            .filter(|&time| time != PENDING_RETURN_TIME)
             .max()
             .unwrap_or(0);
         TimeAxis {
@@ -118,22 +108,11 @@ impl TimeAxis {
     }
 }
 
-/// One client's row of the timeline.
-struct ClientLane<'a> {
-    client: &'a str,
-    items: Vec<Value>,
-}
-
 /// Builds one timeline row per client, in the order in which the clients first appear.
-fn build_client_lanes<M: Model>(
-    model: &M,
-    history: &[Operation<M::Input, M::Output>],
-    clients: &[String],
-    axis: &TimeAxis,
-) -> Vec<Value> {
-    let mut lanes: Vec<ClientLane<'_>> = Vec::new();
-    for (id, operation) in history.iter().enumerate() {
-        let is_pending = operation.ret == i64::MAX;
+fn build_client_lanes(history: &History, axis: &TimeAxis) -> Vec<Value> {
+    let mut lanes: IndexMap<&str, Vec<Value>> = IndexMap::new();
+    for (id, operation) in history.operations.iter().enumerate() {
+        let is_pending = operation.ret == PENDING_RETURN_TIME;
         let end = if is_pending {
             axis.end_micros
         } else {
@@ -146,22 +125,15 @@ fn build_client_lanes<M: Model>(
             "end": end,
             "pending": is_pending,
             "rpcs": [],
-            "what": model.describe(&operation.input, &operation.output),
+            "what": history.describe(id),
         });
-        let client = clients[id].as_str();
-        match lanes.iter_mut().find(|lane| lane.client == client) {
-            Some(lane) => lane.items.push(item),
-            None => lanes.push(ClientLane {
-                client,
-                items: vec![item],
-            }),
-        }
+        lanes.entry(&history.clients[id]).or_default().push(item);
     }
-    for lane in &mut lanes {
-        lane.items.sort_by_key(|item| item["t"].as_i64());
+    for items in lanes.values_mut() {
+        items.sort_by_key(|item| item["t"].as_i64());
     }
     lanes
         .iter()
-        .map(|lane| json!({ "kind": "client", "name": lane.client, "items": lane.items }))
+        .map(|(client, items)| json!({ "kind": "client", "name": client, "items": items }))
         .collect()
 }

@@ -1,65 +1,61 @@
-//! The model of Jepsen's compare-and-set registers, whose keys and values can be any EDN value.
+//! The model of Jepsen's compare-and-set registers. The checker's tests use it too.
 
-use crate::cas::{CasInput, CasModel, CasOutput};
 use linearizability::{Kind, Model, Operation};
 use std::collections::BTreeMap;
 
-/// A model with one independent compare-and-set register per key.
-///
-/// [`CasModel`] only handles integers, so keys and values are interned as IDs. ID 0 is `nil`.
-pub struct KeyedRegisters {
-    /// The EDN text of each interned key or value, indexed by its ID.
-    interned: Vec<String>,
-    /// The ID of the value that each register starts with.
-    initial_value: u64,
-}
+/// The number that stands for a key or a value.
+pub type ValueId = usize;
+
+pub type RegisterOperation = Operation<RegisterInput, RegisterOutput>;
 
 /// A request to the register with the given key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KeyedInput {
-    pub key: u64,
-    pub request: CasInput,
+pub struct RegisterInput {
+    pub key: ValueId,
+    pub request: Request,
 }
 
-impl Default for KeyedRegisters {
-    fn default() -> KeyedRegisters {
-        KeyedRegisters {
-            interned: vec!["nil".to_string()],
-            initial_value: 0,
-        }
-    }
+/// What a client asks of one register.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Request {
+    /// Reads the value.
+    Read,
+    /// Replaces the value.
+    Write(ValueId),
+    /// Replaces the value with `new` if it equals `expected`, and otherwise fails.
+    CompareAndSet { expected: ValueId, new: ValueId },
 }
 
-impl KeyedRegisters {
-    /// Sets the value that each register starts with.
-    pub fn set_initial_value(&mut self, text: String) {
-        self.initial_value = self.intern(text);
-    }
-
-    /// Returns the ID of a key or value, and assigns one if it is new.
-    pub fn intern(&mut self, text: String) -> u64 {
-        if let Some(id) = self.interned.iter().position(|known| *known == text) {
-            return id as u64;
-        }
-        self.interned.push(text);
-        self.interned.len() as u64 - 1
-    }
-
-    fn text_for_id(&self, id: u64) -> &str {
-        &self.interned[id as usize]
-    }
+/// The result of an operation on a register.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RegisterOutput {
+    /// A read returned this value.
+    Read(ValueId),
+    /// A write completed.
+    Written,
+    /// A compare-and-set completed. The flag is `true` if it found the expected value.
+    Set(bool),
+    /// The client received no reply, so the operation may or may not have taken effect.
+    ///
+    /// Give such an operation a return time after all others. It can then be linearized last, which
+    /// is indistinguishable from never taking effect.
+    Unknown,
 }
 
-impl Model for KeyedRegisters {
-    type Input = KeyedInput;
-    type Output = CasOutput;
-    type State = Option<u64>;
+/// A model with one independent compare-and-set register per key. Jepsen uses this model to test
+/// etcd and other stores.
+pub struct Registers {
+    /// The value that each register starts with.
+    pub initial_value: ValueId,
+}
 
-    fn partition<'a>(
-        &self,
-        history: &'a [Operation<KeyedInput, CasOutput>],
-    ) -> Vec<Vec<&'a Operation<KeyedInput, CasOutput>>> {
-        let mut parts: BTreeMap<u64, Vec<_>> = BTreeMap::new();
+impl Model for Registers {
+    type Input = RegisterInput;
+    type Output = RegisterOutput;
+    type State = ValueId;
+
+    fn partition<'a>(&self, history: &'a [RegisterOperation]) -> Vec<Vec<&'a RegisterOperation>> {
+        let mut parts: BTreeMap<ValueId, Vec<_>> = BTreeMap::new();
         for operation in history {
             parts
                 .entry(operation.input.key)
@@ -69,61 +65,51 @@ impl Model for KeyedRegisters {
         parts.into_values().collect()
     }
 
-    fn kind(&self, input: &KeyedInput, output: &CasOutput) -> Kind {
-        CasModel.kind(&input.request, output)
+    fn kind(&self, input: &RegisterInput, output: &RegisterOutput) -> Kind {
+        match (input.request, output) {
+            (Request::Read, _) | (_, RegisterOutput::Set(false)) => Kind::Read,
+            (Request::Write(_), RegisterOutput::Written) | (_, RegisterOutput::Unknown) => {
+                Kind::Update
+            }
+            _ => Kind::Any,
+        }
     }
 
-    fn leads_to(&self, state: &Option<u64>, input: &KeyedInput, output: &CasOutput) -> bool {
-        CasModel.leads_to(state, &input.request, output)
+    fn leads_to(&self, state: &ValueId, input: &RegisterInput, output: &RegisterOutput) -> bool {
+        self.step(state, input, output).is_some()
     }
 
     fn brings(
         &self,
-        (input, output): (&KeyedInput, &CasOutput),
-        (read, read_output): (&KeyedInput, &CasOutput),
+        (input, _): (&RegisterInput, &RegisterOutput),
+        (read, output): (&RegisterInput, &RegisterOutput),
     ) -> bool {
-        CasModel.brings((&input.request, output), (&read.request, read_output))
-    }
-
-    fn describe(&self, KeyedInput { key, request }: &KeyedInput, output: &CasOutput) -> String {
-        let key_prefix = if *key == 0 {
-            String::new()
-        } else {
-            format!("{}: ", self.text_for_id(*key))
-        };
-        let label = match *request {
-            CasInput::Read => "read".to_string(),
-            CasInput::Write(value) => format!("write {}", self.text_for_id(value)),
-            CasInput::CompareAndSet { expected, new } => {
-                format!(
-                    "cas {} {}",
-                    self.text_for_id(expected),
-                    self.text_for_id(new)
-                )
+        match input.request {
+            Request::Read => false,
+            Request::Write(new) | Request::CompareAndSet { new, .. } => {
+                self.leads_to(&new, read, output)
             }
-        };
-        match *output {
-            CasOutput::Read(value) => {
-                format!(
-                    "{key_prefix}{label} \u{2192} {}",
-                    self.text_for_id(value.unwrap_or(0))
-                )
-            }
-            CasOutput::Written | CasOutput::Set(_) => format!("{key_prefix}{label}"),
-            CasOutput::Unknown => format!("{key_prefix}{label} \u{2192} ?"),
         }
     }
 
-    fn init(&self) -> Option<u64> {
-        Some(self.initial_value)
+    fn init(&self) -> ValueId {
+        self.initial_value
     }
 
     fn step(
         &self,
-        state: &Option<u64>,
-        input: &KeyedInput,
-        output: &CasOutput,
-    ) -> Option<Option<u64>> {
-        CasModel.step(state, &input.request, output)
+        state: &ValueId,
+        input: &RegisterInput,
+        output: &RegisterOutput,
+    ) -> Option<ValueId> {
+        let (correct_output, next_state) = match input.request {
+            Request::Read => (RegisterOutput::Read(*state), *state),
+            Request::Write(value) => (RegisterOutput::Written, value),
+            Request::CompareAndSet { expected, new } if *state == expected => {
+                (RegisterOutput::Set(true), new)
+            }
+            Request::CompareAndSet { .. } => (RegisterOutput::Set(false), *state),
+        };
+        (*output == correct_output || *output == RegisterOutput::Unknown).then_some(next_state)
     }
 }

@@ -75,39 +75,25 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
     /// from a small range, so that many are equal.
     fn random_history(&self, rng: &mut StdRng) -> Vec<Operation<I, O>> {
         let length = rng.random_range(3..=6);
-        // Each operation is paired with the instant at which it takes effect.
+        // Each input is listed with the instant at which it takes effect, and with its interval.
         let mut planned = Vec::new();
         for _ in 0..length {
             let call = rng.random_range(0..2 * length);
             let ret = call + rng.random_range(0..4);
             let instant = rng.random_range(call as f64..=ret as f64);
             let input = (self.random_input)(rng);
-            planned.push((
-                instant,
-                Operation {
-                    input,
-                    call,
-                    output: (),
-                    ret,
-                },
-            ));
+            planned.push((instant, input, call..ret));
         }
-        planned.sort_by(|(a, _), (b, _)| a.total_cmp(b));
+        planned.sort_by(|(a, ..), (b, ..)| a.total_cmp(b));
         let mut state = self.initial_state.clone();
         let mut history = Vec::new();
-        for (
-            _,
-            Operation {
-                input, call, ret, ..
-            },
-        ) in planned
-        {
+        for (_, input, interval) in planned {
             let output = (self.apply)(&mut state, &input);
             history.push(Operation {
                 input,
-                call,
+                call: interval.start,
                 output,
-                ret,
+                ret: interval.end,
             });
         }
         history.shuffle(rng);
@@ -363,61 +349,54 @@ fn kv_model_agrees_with_brute_force() {
     store.assert_checker_agrees_with_brute_force(&KvModel);
 }
 
-#[test]
-fn register_model_agrees_with_brute_force() {
-    let register = ReferenceObject {
+/// Returns a register that is initially zero, and that clients read and write.
+fn reference_register() -> ReferenceObject<RegisterInput, RegisterOutput, ValueId> {
+    ReferenceObject {
         initial_state: 0,
-        apply: |number, input| match *input {
-            RegisterInput::Read => *number,
-            RegisterInput::Write(value) => {
-                *number = value;
-                0
+        apply: |register, input| match input.request {
+            Request::Read => RegisterOutput::Read(*register),
+            Request::Write(value) => {
+                *register = value;
+                RegisterOutput::Written
+            }
+            Request::CompareAndSet { expected, new } => {
+                let is_equal = *register == expected;
+                *register = if is_equal { new } else { *register };
+                RegisterOutput::Set(is_equal)
             }
         },
         random_input: |rng| match rng.random_range(0..6) {
-            value @ 1..=3 => RegisterInput::Write(value),
-            _ => RegisterInput::Read,
+            value @ 1..=3 => to_input(Request::Write(value)),
+            _ => to_input(Request::Read),
         },
-        reveals_state: |input| *input == RegisterInput::Read,
-        corrupt_output: |output| output.saturating_sub(1),
-        mutation_limit: 6,
-        pending_output: |input| (*input != RegisterInput::Read).then_some(0),
-    };
-    register.assert_checker_agrees_with_brute_force(&RegisterModel);
-}
-
-#[test]
-fn cas_model_agrees_with_brute_force() {
-    let register = ReferenceObject {
-        initial_state: None::<u64>,
-        apply: |register, input| match *input {
-            CasInput::Read => CasOutput::Read(*register),
-            CasInput::Write(value) => {
-                *register = Some(value);
-                CasOutput::Written
-            }
-            CasInput::CompareAndSet { expected, new } => {
-                let is_equal = *register == Some(expected);
-                *register = if is_equal { Some(new) } else { *register };
-                CasOutput::Set(is_equal)
-            }
-        },
-        random_input: |rng| match rng.random_range(0..6) {
-            0..2 => CasInput::Write(rng.random_range(0..3)),
-            2..4 => CasInput::CompareAndSet {
-                expected: rng.random_range(0..3),
-                new: rng.random_range(0..3),
-            },
-            _ => CasInput::Read,
-        },
-        reveals_state: |input| !matches!(input, CasInput::Write(_)),
+        reveals_state: |input| !matches!(input.request, Request::Write(_)),
         corrupt_output: |output| match *output {
-            CasOutput::Set(is_equal) => CasOutput::Set(!is_equal),
-            CasOutput::Read(Some(value)) => CasOutput::Read(Some((value + 1) % 3)),
+            RegisterOutput::Set(is_equal) => RegisterOutput::Set(!is_equal),
+            RegisterOutput::Read(value) => RegisterOutput::Read(value.saturating_sub(1)),
             other => other,
         },
         mutation_limit: 6,
-        pending_output: |input| (*input != CasInput::Read).then_some(CasOutput::Unknown),
+        pending_output: |input| (input.request != Request::Read).then_some(RegisterOutput::Unknown),
+    }
+}
+
+#[test]
+fn reads_and_writes_agree_with_brute_force() {
+    reference_register().assert_checker_agrees_with_brute_force(&REGISTER);
+}
+
+#[test]
+fn compare_and_set_agrees_with_brute_force() {
+    let register = ReferenceObject {
+        random_input: |rng| match rng.random_range(0..6) {
+            0..2 => to_input(Request::Write(rng.random_range(1..=3))),
+            2..4 => to_input(Request::CompareAndSet {
+                expected: rng.random_range(1..=3),
+                new: rng.random_range(1..=3),
+            }),
+            _ => to_input(Request::Read),
+        },
+        ..reference_register()
     };
-    register.assert_checker_agrees_with_brute_force(&CasModel);
+    register.assert_checker_agrees_with_brute_force(&REGISTER);
 }
