@@ -1,25 +1,15 @@
 //! Checks that every link in the documentation points to an existing file and heading.
 
+use pulldown_cmark::{Event, Options, Parser, Tag};
 use repository_tests::{assert_no_problems, read_file, repository_root, tracked_files};
 use std::path::{Path, PathBuf};
 
-/// Returns the targets of a page's relative links, ignoring code blocks and code spans.
+/// Returns the targets of a page's relative links and images.
 fn relative_links(markdown: &str) -> Vec<String> {
     let mut links = Vec::new();
-    let mut in_fenced_block = false;
-    for line in markdown.lines() {
-        if line.starts_with("```") {
-            in_fenced_block = !in_fenced_block;
-            continue;
-        }
-        if in_fenced_block || line.starts_with("    ") {
-            continue;
-        }
-        let prose: String = line.split('`').step_by(2).collect();
-        for after_label in prose.split("](").skip(1) {
-            if let Some((target, _)) = after_label.split_once(')') {
-                links.push(target.to_string());
-            }
+    for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
+        if let Event::Start(Tag::Link { dest_url, .. } | Tag::Image { dest_url, .. }) = event {
+            links.push(dest_url.to_string());
         }
     }
     links.retain(|target| !target.contains("://") && !target.starts_with("mailto:"));
