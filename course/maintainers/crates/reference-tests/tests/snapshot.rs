@@ -17,6 +17,8 @@ mod sources {
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 use labgob::Bytes;
 use labrpc::{ClientEnd, Network, Server, make_service};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use sources::persister::{self, Persister};
 use sources::raft::{
     AppendEntriesArgs, AppendEntriesReply, ApplyMsg, Entry, InstallSnapshotArgs,
@@ -174,12 +176,8 @@ impl Follower {
             entries,
             leader_commit,
         };
-        let mut reply = AppendEntriesReply::default();
-        assert!(
-            self.leader.call("Raft.AppendEntries", &args, &mut reply),
-            "no reply to an append"
-        );
-        reply.success
+        self.call::<AppendEntriesReply>("Raft.AppendEntries", &args)
+            .success
     }
 
     /// Sends a snapshot that ends at `index`, as the leader of `term`.
@@ -191,13 +189,8 @@ impl Follower {
             last_included_term: LEADER_TERM,
             data: encode_index(index),
         };
-        let reply = self
-            .leader
-            .go::<_, InstallSnapshotReply>("Raft.InstallSnapshot", &args);
-        let reply = reply
-            .recv_timeout(EVENT_WAIT_TIMEOUT)
-            .expect("a handler never waits for the service");
-        assert_eq!(reply.expect("no reply to a snapshot").term, LEADER_TERM);
+        let reply: InstallSnapshotReply = self.call("Raft.InstallSnapshot", &args);
+        assert_eq!(reply.term, LEADER_TERM);
     }
 
     /// Requests a vote for a candidate with a longer log. Returns whether the server grants it.
@@ -208,12 +201,16 @@ impl Follower {
             last_log_index: 100_000,
             last_log_term: LEADER_TERM,
         };
-        let mut reply = RequestVoteReply::default();
-        assert!(
-            self.leader.call("Raft.RequestVote", &args, &mut reply),
-            "no reply to a candidate"
-        );
-        reply.vote_granted
+        self.call::<RequestVoteReply>("Raft.RequestVote", &args)
+            .vote_granted
+    }
+
+    /// Sends a request to the server, and returns its reply.
+    fn call<R: DeserializeOwned + Send + 'static>(&self, method: &str, args: &impl Serialize) -> R {
+        let pending = self.leader.go(method, args);
+        let reply = pending.recv_timeout(EVENT_WAIT_TIMEOUT);
+        let reply = reply.expect("a handler never waits for the service");
+        reply.unwrap_or_else(|| panic!("no reply to {method}"))
     }
 
     /// Checks that the next messages on the apply channel are `wanted`.
@@ -223,18 +220,13 @@ impl Follower {
             let msg = self.applied.recv_timeout(EVENT_WAIT_TIMEOUT);
             let msg =
                 msg.unwrap_or_else(|_| panic!("expected {wanted:?}, but nothing was applied"));
-            let got = match (msg.command_valid, msg.snapshot_valid) {
-                (true, false) => Applied::Entry(msg.command_index),
-                (false, true) => Applied::Snapshot(msg.snapshot_index),
+            let (got, content) = match (msg.command_valid, msg.snapshot_valid) {
+                (true, false) => (Applied::Entry(msg.command_index), &msg.command),
+                (false, true) => (Applied::Snapshot(msg.snapshot_index), &msg.snapshot),
                 _ => panic!("expected either an entry or a snapshot: {msg:?}"),
             };
             assert_eq!(got, wanted);
             let (Applied::Entry(index) | Applied::Snapshot(index)) = got;
-            let content = if msg.command_valid {
-                &msg.command
-            } else {
-                &msg.snapshot
-            };
             assert_eq!(
                 *content,
                 encode_index(index),
@@ -505,8 +497,8 @@ fn vote_does_not_rewrite_a_large_entry() {
         }],
         ..AppendEntriesArgs::default()
     };
-    let mut reply = AppendEntriesReply::default();
-    assert!(server.leader.call("Raft.AppendEntries", &args, &mut reply) && reply.success);
+    let reply: AppendEntriesReply = server.call("Raft.AppendEntries", &args);
+    assert!(reply.success);
     assert!(server.request_vote(2, LEADER_TERM + 1));
     assert_eq!(rewrites.try_iter().find(|bytes| *bytes > 2 << 20), None);
     server.stop();

@@ -28,10 +28,7 @@ fn leader_needs_a_majority_to_win_and_to_stay() {
         [],
         "an election started before the election timeout"
     );
-    assert_eq!(
-        server.advance_clock(301),
-        [1, 2, 3, 4].map(|peer| (peer, "vote"))
-    );
+    assert_eq!(server.advance_clock(301), to_all_followers("vote"));
     for (peer, vote) in [(1, Some(true)), (2, Some(false)), (3, None)] {
         assert_eq!(
             server.reply_from([peer], vote),
@@ -41,7 +38,7 @@ fn leader_needs_a_majority_to_win_and_to_stay() {
     }
     assert_eq!(
         server.reply_from([4], Some(true)),
-        [1, 2, 3, 4].map(|peer| (peer, "heartbeat"))
+        to_all_followers("heartbeat")
     );
     server.advance_clock(599);
     assert_eq!(server.rf.get_state(), (1, true));
@@ -147,9 +144,7 @@ fn follower_that_is_far_behind_gets_no_pipeline() {
 
 #[test]
 fn large_batch_is_repeated_only_after_a_loss_and_a_reply() {
-    let mut server = SteppedServer::new_leader();
-    server.rf.start(&"x".repeat(64 << 10));
-    assert_eq!(server.advance_clock(0), to_all_followers("append"));
+    let mut server = leader_with_batch_in_flight(64 << 10);
     assert_eq!(server.advance_clock(100), to_all_followers("heartbeat"));
     assert_eq!(server.reply_from([1], Some(false)), []);
     // Now the large batch is lost.
