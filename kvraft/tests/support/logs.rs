@@ -54,13 +54,10 @@ pub fn check_logs_are_trimmed(cfg: &Config) {
         previous_sizes = sizes;
         if unchanged == MAX_POLLS_WITHOUT_PROGRESS || polls == MAX_OVERSIZED_LOG_POLLS {
             harness::record::focus_on_server(server);
-            let is_unchanged = unchanged == MAX_POLLS_WITHOUT_PROGRESS;
-            let condition = if is_unchanged {
-                "unchanged"
-            } else {
-                "still too large"
+            let (condition, polls_waited) = match unchanged {
+                MAX_POLLS_WITHOUT_PROGRESS => ("unchanged", unchanged),
+                _ => ("still too large", polls),
             };
-            let polls_waited = if is_unchanged { unchanged } else { polls };
             let seconds = polls_waited / 1000;
             panic!(
                 "logs were not trimmed ({size} > 2*{max})\n  \

@@ -6,8 +6,9 @@
 //! answers with requests of its own gets no answers on such a link, so the tests then only warn.
 
 use super::{
-    ANSWERS_IN_REPLIES, answers_in_replies, count_requests_sent, poll_until_some, set_latency,
-    wait_for_stable_leader, warn_of_missed_setup,
+    ANSWERS_IN_REPLIES, answers_in_replies, count_requests_sent, crash_each, disconnect_each,
+    enable_one_way_link, poll_until_some, set_latency, wait_for_stable_leader,
+    warn_of_missed_setup,
 };
 use crate::RAFT_ELECTION_TIMEOUT;
 use crate::config::{Config, make_config};
@@ -224,12 +225,8 @@ fn run_one_way_test(title: &str, scenario: fn(&Config) -> Option<()>, situation:
 /// up disconnected. Returns `None` if `server` stays in its term.
 fn give_head_start(cfg: &Config, server: usize) -> Option<()> {
     let others = [1, 2].map(|k| (server + k) % cfg.n);
-    for i in 0..cfg.n {
-        cfg.disconnect(i);
-    }
-    for i in others {
-        cfg.crash1(i);
-    }
+    disconnect_each(cfg, 0..cfg.n);
+    crash_each(cfg, others);
     // The server may be the leader, which would stay in its term. It restarts as a follower.
     cfg.restart_together(&[server]);
     for _ in 0..HEAD_START_ELECTIONS {
@@ -245,10 +242,4 @@ fn wait_for_term_after(cfg: &Config, server: usize, term: u64) -> Option<u64> {
     poll_until_some(MAX_ELECTION_TIMEOUT, || {
         Some(cfg.term(server)).filter(|new_term| *new_term > term)
     })
-}
-
-/// Lets `caller` call `receiver`, which cannot call it back.
-fn enable_one_way_link(cfg: &Config, caller: usize, receiver: usize) {
-    cfg.cluster
-        .set_links(|from, to, is_linked| is_linked || (from, to) == (caller, receiver));
 }

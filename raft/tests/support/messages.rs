@@ -3,19 +3,10 @@
 use crate::config::{Command, Config};
 
 impl Config {
-    /// The index and term of each server that is up.
-    fn terms(&self) -> Vec<(usize, u64)> {
-        (0..self.n)
-            .filter_map(|i| Some((i, self.cluster.state(i)?.0)))
-            .collect()
-    }
-
+    /// Returns the highest term of the servers that are up.
     pub fn highest_term(&self) -> u64 {
-        self.terms()
-            .into_iter()
-            .map(|(_, term)| term)
-            .max()
-            .unwrap_or(0)
+        let states = (0..self.n).filter_map(|i| self.cluster.state(i));
+        states.map(|(term, _)| term).max().unwrap_or(0)
     }
 
     /// Returns a line for a failure message, about the last attempt to commit `cmd`.
