@@ -7,13 +7,12 @@
 //! There are two kinds: those registered with `__cxa_thread_atexit_impl`, which `thread_local!`
 //! uses, and those of pthread keys.
 
+use super::real_libc::Destructor;
 use super::thread::{current_if_intercepted, unsimulated};
 use std::cell::Cell;
 use std::ffi::c_void;
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicUsize, Ordering};
-
-pub(crate) type Destructor = unsafe extern "C" fn(*mut c_void);
 
 /// The maximum number of passes over the pthread keys when a thread exits. One pass may not be
 /// enough, because a destructor can set values again. POSIX requires at least four.

@@ -1,7 +1,6 @@
 //! Access to the original libc functions, which the definitions in `interpose` hide from all other
 //! code.
 
-use super::destructors::Destructor;
 use libc::{clockid_t, pthread_attr_t, pthread_key_t, pthread_t, timespec};
 use std::ffi::{CStr, c_char, c_int, c_long, c_void};
 use std::sync::atomic::{AtomicPtr, AtomicU32, Ordering};
@@ -43,6 +42,8 @@ fn look_up_libc_symbol(name: &CStr) -> *mut c_void {
 
 /// The entry function that is passed to `pthread_create`.
 pub(crate) type StartRoutine = extern "C" fn(*mut c_void) -> *mut c_void;
+/// The destructor of a thread-local variable or of a key's value.
+pub(crate) type Destructor = unsafe extern "C" fn(*mut c_void);
 
 real_function!(syscall: unsafe extern "C" fn(c_long, ...) -> c_long);
 real_function!(clock_gettime: unsafe extern "C" fn(clockid_t, *mut timespec) -> c_int);
