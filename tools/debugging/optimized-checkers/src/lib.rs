@@ -22,5 +22,6 @@ pub use analysis::durability::{
     Circumstances, EntryPromise, Promises, Save, TermPromise, VotePromise,
 };
 pub use analysis::safety::rule_counts::RuleCounts;
+pub use analysis::text::format_time;
 pub use examination::{Examination, examine_and_count};
 pub use votes::{Candidacy, RivalRequest, VoteFormat};

@@ -288,7 +288,7 @@ fn is_lab_test_binary() -> bool {
 }
 
 /// Quotes `text` if necessary, so that a shell reads it as a single word.
-fn shell_quote(text: &str) -> String {
+pub fn shell_quote(text: &str) -> String {
     let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./:=+,@%".contains(c);
     if text.chars().all(is_safe) {
         text.to_string()

@@ -28,7 +28,7 @@ pub(crate) fn format_seconds(time: Duration) -> String {
 }
 
 /// Formats a time with its unit, as in "1.2500 s".
-pub(crate) fn format_time(time: Duration) -> String {
+pub fn format_time(time: Duration) -> String {
     format_seconds(time) + " s"
 }
 

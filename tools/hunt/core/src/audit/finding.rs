@@ -5,7 +5,7 @@ use super::messages::MessageLog;
 use super::replay::{self, ReplayOutcome};
 use cluster::DiskCopy;
 use harness::{Diagnosis, Failure, FailureKind, record};
-use optimized_checkers::{EntryPromise, TermPromise, VotePromise};
+use optimized_checkers::{EntryPromise, TermPromise, VotePromise, format_time};
 use std::time::Duration;
 
 /// A bug that an audit has found.
@@ -555,8 +555,3 @@ const CONSISTENT_SNAPSHOT_HELP: &str = "where kvraft takes a snapshot, copy the 
 
 const CHECK_WHEN_APPLYING_HELP: &str = "when applying an entry, every server must check and update \
                                         a duplicate-detection table that keeps every client";
-
-/// Formats a time as the event history does.
-fn format_time(time: Duration) -> String {
-    format!("{:.4} s", time.as_micros() as f64 / 1e6)
-}

@@ -2,6 +2,7 @@
 
 use crate::supervisor::ClusterConfig;
 use anyhow::Result;
+use report::shell_quote;
 use std::path::Path;
 use store_server::data_dir;
 use store_server::fingerprint::Fingerprint;
@@ -71,14 +72,5 @@ impl CodeChange {
             format_command(&name),
             shell_quote(&self.confirmation())
         )
-    }
-}
-
-fn shell_quote(word: &str) -> String {
-    let is_safe = |c: char| c.is_ascii_alphanumeric() || "-_./:=,".contains(c);
-    if word.chars().all(is_safe) {
-        word.to_string()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
     }
 }
