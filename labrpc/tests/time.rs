@@ -13,7 +13,7 @@ fn main() -> ExitCode {
         timer_fires_once reset_and_stop_discard_an_unread_tick ticker_keeps_its_schedule
         shutdown_and_drop_close_the_channel
     };
-    harness::run_with_simulated(&[], TESTS)
+    harness::run_simulated(TESTS)
 }
 
 /// Waits for a tick, and returns the whole seconds since `start`. Returns `None` after 20 s.

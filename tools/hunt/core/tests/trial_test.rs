@@ -16,7 +16,7 @@ fn main() -> ExitCode {
         crash_after_request_affects_only_the_sender
         slow_recoveries_do_not_use_up_the_time_limit
     };
-    harness::run_with_simulated(&[], TESTS)
+    harness::run_simulated(TESTS)
 }
 
 fn start_trial(driver: StubDriver, scenario: &str) -> TrialRun {

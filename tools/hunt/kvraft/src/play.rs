@@ -19,13 +19,10 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 fn main() -> ExitCode {
-    harness::run_with_simulated(
-        &[],
-        &[
-            ("play_3a", || play(None)),
-            ("play_3b", || play(Some(SNAPSHOT_THRESHOLD_BYTES))),
-        ],
-    )
+    harness::run_simulated(&[
+        ("play_3a", || play(None)),
+        ("play_3b", || play(Some(SNAPSHOT_THRESHOLD_BYTES))),
+    ])
 }
 
 /// The servers' `maxraftstate` in 3B. It is small enough to force a snapshot every few operations.

@@ -20,10 +20,7 @@ fn main() -> ExitCode {
     if !IS_2D_ENABLED {
         harness::skip_tests("_2d", harness::PART_2D_SKIPPED);
     }
-    harness::run_with_simulated(
-        &[],
-        &[("play_2", || play(false)), ("play_2d", || play(true))],
-    )
+    harness::run_simulated(&[("play_2", || play(false)), ("play_2d", || play(true))])
 }
 
 /// The size of Raft's state at which a service takes a snapshot. It takes one after every command,

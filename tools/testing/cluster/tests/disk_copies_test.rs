@@ -13,7 +13,7 @@ fn main() -> ExitCode {
         a_save_during_a_crash_is_copied
         new_snapshots_are_counted
     };
-    harness::run_with_simulated(&[], TESTS)
+    harness::run_simulated(TESTS)
 }
 
 /// A crash takes several steps, and the server's threads keep running in between. If the audit

@@ -20,7 +20,7 @@ fn main() -> ExitCode {
         a_leaked_thread_keeps_receiving
         only_the_test_sees_time_pass_between_clock_reads
     };
-    harness::run_with_simulated(&[], TESTS)
+    harness::run_simulated(TESTS)
 }
 
 fn a_quick_kill_has_returned() {

@@ -21,16 +21,13 @@ pub fn run(tests: &'static [Test]) -> ExitCode {
     run_with_time_limit(lab::DEFAULT_TIME_LIMIT, tests, &[])
 }
 
-/// Like [`run`], with additional tests that are always simulated, even without `LAB_SIM`.
-///
-/// Tests that measure time belong in `simulated`, because a busy machine does not affect virtual
-/// time. They are reported as ignored on systems that the simulator does not support.
-pub fn run_with_simulated(tests: &'static [Test], simulated: &'static [Test]) -> ExitCode {
-    run_with_time_limit(lab::DEFAULT_TIME_LIMIT, tests, simulated)
+/// Like [`run`], but always simulates `tests`, as if they had `#[test(simulated)]`.
+pub fn run_simulated(tests: &'static [Test]) -> ExitCode {
+    run_with_time_limit(lab::DEFAULT_TIME_LIMIT, &[], tests)
 }
 
-/// Like [`run_with_simulated`], but uses `default_limit` as the time limit of any test for which
-/// the grading rubric sets none.
+/// Runs both ordinary and simulated tests, and uses `default_limit` as the time limit of any test
+/// for which the grading rubric sets none.
 pub fn run_with_time_limit(
     default_limit: Duration,
     tests: &'static [Test],

@@ -38,17 +38,10 @@ pub(crate) fn all_tests(tests: &[Test], simulated: &[Test]) -> (Vec<Test>, Vec<T
     registered.retain(|entry| !is_listed(entry.test.0));
     registered.sort_by_key(|entry| (entry.test.0.ends_with("_extra"), entry.module, entry.line));
 
+    let others = registered.iter().map(|entry| &entry.test);
     let is_ordinary = |test: &Test| !find(test.0).is_some_and(|entry| entry.is_simulated);
-    let (mut tests, marked): (Vec<Test>, Vec<Test>) = tests.iter().copied().partition(is_ordinary);
-    let mut simulated = [simulated, &marked].concat();
-    for entry in registered {
-        if entry.is_simulated {
-            simulated.push(entry.test);
-        } else {
-            tests.push(entry.test);
-        }
-    }
-    (tests, simulated)
+    let (tests, marked) = tests.iter().chain(others).copied().partition(is_ordinary);
+    (tests, [simulated, &marked].concat())
 }
 
 /// Returns whether the test with this name has `#[ignore]`.

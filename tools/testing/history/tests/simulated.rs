@@ -10,7 +10,7 @@ fn main() -> ExitCode {
         operations_that_take_no_time_keep_their_order violation_shows_soon_after_it_happens
         read_of_a_pending_write_is_no_violation
     };
-    harness::run_with_simulated(&[], TESTS)
+    harness::run_simulated(TESTS)
 }
 
 fn input(op: KvOp, value: &str) -> KvInput {
