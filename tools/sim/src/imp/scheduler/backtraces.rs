@@ -1,19 +1,11 @@
 //! Gets the backtrace of a suspended simulated thread, by briefly resuming the thread so that it
 //! can capture the backtrace itself.
 
-use super::simulation::with_simulation;
+use super::simulation::{CapturedBacktrace, with_simulation};
 use crate::imp::inbox::Wakeup;
 use crate::imp::thread::{Thread, unsimulated};
 use crate::imp::{progress, switcher};
 use backtrace::Backtrace;
-
-/// A thread's description and unsymbolized backtrace, which the thread captures itself.
-pub(super) struct CapturedBacktrace {
-    /// The result of calling `Hooks::describe` on the thread.
-    pub(super) description: Option<String>,
-    /// The code addresses, with the innermost one first.
-    pub(super) addresses: Vec<usize>,
-}
 
 /// Returns the description and backtrace of thread `id`, unless it has not started or has exited.
 pub(super) fn request(me: &'static Thread, id: usize) -> Option<CapturedBacktrace> {

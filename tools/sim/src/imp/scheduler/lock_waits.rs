@@ -1,8 +1,8 @@
 //! Records the waits for locks whose holders are sleeping or blocked. The harness uses these to
 //! explain why a solution is slow.
 
-use super::backtraces::{self, CapturedBacktrace};
-use super::simulation::{RecordedLockWait, with_simulation};
+use super::backtraces;
+use super::simulation::{CapturedBacktrace, RecordedLockWait, with_simulation};
 use crate::imp::clock::Clock;
 use crate::imp::symbolize::SymbolCache;
 use crate::imp::thread::{Thread, is_intercepted, unsimulated};
