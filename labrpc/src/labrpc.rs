@@ -113,13 +113,12 @@ impl ClientEnd {
                     thread.release();
                     sender.send(reply);
                 });
-                end.before_call();
-                let args = encode_args(svc_meth, args);
+                let args = self.encode_args(svc_meth, args);
                 process_req(end.clone(), svc_meth, args, caller, reply_ch);
                 result.recv()
             }
             Route::Remote(transport) => {
-                let args = encode_args(svc_meth, args).into_bytes();
+                let args = self.encode_args(svc_meth, args).into_bytes();
                 let wait_for_reply = transport.clone().send(svc_meth, args);
                 wait_for_reply().map(TypedBytes::from)
             }
@@ -136,11 +135,15 @@ impl ClientEnd {
             None => false,
         }
     }
-}
 
-fn encode_args<A: Serialize + ?Sized>(svc_meth: &str, args: &A) -> TypedBytes {
-    TypedBytes::encode(args)
-        .unwrap_or_else(|e| panic!("labrpc: {svc_meth}: the arguments cannot be encoded: {e}"))
+    /// Encodes a call's arguments. If a test stalls the caller first, they can change meanwhile.
+    fn encode_args<A: Serialize + ?Sized>(&self, svc_meth: &str, args: &A) -> TypedBytes {
+        if let Route::Simulated(end) = &self.0 {
+            end.before_call();
+        }
+        TypedBytes::encode(args)
+            .unwrap_or_else(|e| panic!("labrpc: {svc_meth}: the arguments cannot be encoded: {e}"))
+    }
 }
 
 fn decode_reply<R: DeserializeOwned>(

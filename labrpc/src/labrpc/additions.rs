@@ -2,7 +2,7 @@
 
 use super::{
     ClientEnd, EndingThread, Endpoint, Network, NetworkState, ReplyCh, Route, Server, Service,
-    decode_reply, encode_args, process_req, reject_reply,
+    decode_reply, process_req, reject_reply,
 };
 use crate::faults::{Fate, Latency};
 use crate::hooks::{Attachment, hooks};
@@ -97,20 +97,14 @@ impl ClientEnd {
         caller: &'static Location<'static>,
         reply_ch: ReplyCh,
     ) {
+        let args = self.encode_args(svc_meth, args);
         match &self.0 {
-            Route::Simulated(end) => {
-                end.before_call();
-                let args = encode_args(svc_meth, args);
-                process_req(end.clone(), svc_meth, args, caller, reply_ch);
-            }
+            Route::Simulated(end) => process_req(end.clone(), svc_meth, args, caller, reply_ch),
             Route::Remote(transport) => {
-                let args = encode_args(svc_meth, args).into_bytes();
-                let wait_for_reply = transport.clone().send(svc_meth, args);
+                let wait_for_reply = transport.clone().send(svc_meth, args.into_bytes());
                 go(format!("waits for the reply of {svc_meth}"), move || {
-                    reply_ch(
-                        wait_for_reply().map(TypedBytes::from),
-                        EndingThread::HoldsNoLock,
-                    );
+                    let reply = wait_for_reply().map(TypedBytes::from);
+                    reply_ch(reply, EndingThread::HoldsNoLock);
                 });
             }
         }
@@ -209,7 +203,7 @@ impl NetworkState {
 }
 
 impl Endpoint {
-    /// May stall the caller. The arguments are encoded later, so other threads can change them.
+    /// Stalls the caller, if a test has asked for that.
     pub(super) fn before_call(&self) {
         hooks().before_call(&self.name, self.net.attachment.get());
         self.net.maybe_stall();
