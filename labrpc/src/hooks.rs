@@ -1,6 +1,7 @@
 //! The one place where the lab's tests and tools attach to labrpc. A solution must not use it.
 
 use crate::observed::{Describers, Failure, Request, Step};
+use crate::runtime::task_name::TaskName;
 use labgob::TypedBytes;
 use std::any::Any;
 use std::panic::Location;
@@ -35,10 +36,9 @@ pub trait Hooks: Sync {
         false
     }
 
-    /// Returns the server for which this thread calls [`go`](crate::go()) at `caller`. This is
-    /// asked only if the task's name does not start with a server.
-    fn find_owner(&self, _caller: &Location<'_>) -> Option<usize> {
-        None
+    /// Returns the name for a task that [`go`](crate::go()) starts at `caller` with this `name`.
+    fn name_task(&self, name: TaskName, _caller: &Location<'_>) -> TaskName {
+        name
     }
 
     /// Returns this thread's tag, a number that tells whose code it runs. A task inherits the tag

@@ -21,27 +21,16 @@ pub use spawn_failure::{OTHERS_HAVE_THREADS_CODE, others_have_threads, record_th
 
 use faults::Faults;
 use labrpc::hooks::{Attachment, Body, Hooks, Rpc};
-use labrpc::{Describers, Network, Request, Step};
+use labrpc::{Describers, Network, Request, Step, TaskName};
 use std::panic::Location;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// Follows every RPC in this process. Its methods are those of [`Hooks`], and must not block.
-pub trait Observer: Sync {
-    /// See [`Hooks::on_register`].
-    fn on_register(&self, svc_meth: &str, describers: Describers, path: &'static str);
-
-    /// Called when a request is sent. Returns the ID with which [`Observer::on_step`] is called.
-    fn on_send(&self, request: Request<'_>) -> u64;
-
-    /// See [`Hooks::on_step`].
-    fn on_step(&self, rpc: u64, step: Step<'_>);
-}
-
 /// The functions that tell whose code a thread runs. They must not block.
 pub struct ThreadHooks {
-    /// See [`Hooks::find_owner`].
+    /// Returns the server for which this thread calls [`labrpc::go`] at a location. This is asked
+    /// only if the task's name does not start with a server.
     pub find_owner: fn(&Location<'_>) -> Option<usize>,
     /// See [`Hooks::thread_tag`].
     pub tag: fn() -> usize,
@@ -50,7 +39,7 @@ pub struct ThreadHooks {
 }
 
 struct Tools {
-    observer: OnceLock<&'static dyn Observer>,
+    observer: OnceLock<&'static dyn Hooks>,
     threads: OnceLock<ThreadHooks>,
     are_calls_suspended: AtomicBool,
 }
@@ -67,8 +56,9 @@ fn installed_tools() -> &'static Tools {
     &TOOLS
 }
 
-/// Installs the observer for the RPCs that are sent from now on. Only the first call has an effect.
-pub fn set_observer(observer: &'static dyn Observer) {
+/// Passes `on_register`, `on_send` and `on_step` on to `observer`, whose other methods are ignored.
+/// Only the first call has an effect.
+pub fn set_observer(observer: &'static dyn Hooks) {
     installed_tools().observer.get_or_init(|| observer);
 }
 
@@ -98,7 +88,7 @@ impl Hooks for Tools {
     }
 
     fn on_send(&self, request: Request<'_>) -> Option<u64> {
-        Some(self.observer.get()?.on_send(request))
+        self.observer.get()?.on_send(request)
     }
 
     fn on_step(&self, rpc: u64, step: Step<'_>) {
@@ -121,8 +111,14 @@ impl Hooks for Tools {
         self.are_calls_suspended.load(Ordering::Relaxed)
     }
 
-    fn find_owner(&self, caller: &Location<'_>) -> Option<usize> {
-        (self.threads.get()?.find_owner)(caller)
+    fn name_task(&self, name: TaskName, caller: &Location<'_>) -> TaskName {
+        match (name, self.threads.get()) {
+            (TaskName::Other(purpose), Some(threads)) => match (threads.find_owner)(caller) {
+                Some(server) => TaskName::OfServer { server, purpose },
+                None => TaskName::Other(purpose),
+            },
+            (name, _) => name,
+        }
     }
 
     fn thread_tag(&self) -> usize {
