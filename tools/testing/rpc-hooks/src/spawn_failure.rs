@@ -5,10 +5,6 @@ use crate::cgroup::cgroup_limit;
 use labrpc::read_number;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-/// The sentence that is added to a "cannot start a thread" error if other processes used up the
-/// thread limit.
-const OTHERS_HAVE_THREADS_MESSAGE: &str = "Other processes of the same user have taken the rest";
-
 /// The exit code of a process that cannot start a thread because other processes used up the limit.
 pub const OTHERS_HAVE_THREADS_CODE: i32 = 75;
 
@@ -49,20 +45,26 @@ pub fn others_have_threads() -> bool {
 /// from then on. Returns `None` on systems without `/proc`.
 pub(crate) fn explain_spawn_failure() -> Option<String> {
     let threads = read_number("/proc/self/status", "Threads:")? as usize;
-    let limits = ResourceLimits::read();
-    if let Some(limit) = limits.describe_exceeded_memory_limit() {
+    let memory_limits = [
+        MemoryLimit::read("address space (ulimit -v)", "VmSize:", "Max address space"),
+        MemoryLimit::read("memory (ulimit -d)", "VmData:", "Max data size"),
+    ];
+    let mut memory_limits = memory_limits.iter().flatten();
+    if let Some(limit) = memory_limits.find_map(MemoryLimit::describe_if_exhausted) {
         return Some(format!(
             "This process has {threads} threads; {limit}, which leaves no room for another \
              thread's stack."
         ));
     }
-    let limit = limits.describe_thread_limit();
+    let max_user_threads = read_number("/proc/self/limits", "Max processes");
+    let limit = describe_thread_limit(max_user_threads, cgroup_limit().map(|limit| limit.most));
     let mut message = format!("This process has {threads} threads; {limit}.");
     let allowance = INITIAL_THREAD_ALLOWANCE.load(Ordering::Relaxed);
     if threads.saturating_add(THREAD_ALLOWANCE_TOLERANCE) < allowance {
         BLAMED_OTHER_PROCESSES.store(true, Ordering::Relaxed);
         message += &format!(
-            " There was room for {allowance} when the test began. {OTHERS_HAVE_THREADS_MESSAGE}."
+            " There was room for {allowance} when the test began. \
+             Other processes of the same user have taken the rest."
         );
     }
     Some(message)
@@ -87,63 +89,34 @@ impl MemoryLimit {
             max_bytes,
         })
     }
-}
 
-/// The limits that can prevent this process from starting a thread.
-struct ResourceLimits {
-    memory: Vec<MemoryLimit>,
-    /// The value of `ulimit -u`, or `None` if it is unlimited.
-    max_user_threads: Option<u64>,
-    /// The cgroup's thread limit, or `None` unless it is lower than the per-user limit
-    /// (`ulimit -u`).
-    max_cgroup_threads: Option<u64>,
-}
-
-impl ResourceLimits {
-    fn read() -> ResourceLimits {
-        let memory = [
-            MemoryLimit::read("address space (ulimit -v)", "VmSize:", "Max address space"),
-            MemoryLimit::read("memory (ulimit -d)", "VmData:", "Max data size"),
-        ];
-        let max_user_threads = read_number("/proc/self/limits", "Max processes");
-        // The per-user limit does not apply to root.
-        let is_root = read_number("/proc/self/status", "Uid:") == Some(0);
-        let effective_user_limit = max_user_threads.filter(|_| !is_root).unwrap_or(u64::MAX);
-        let max_cgroup_threads = cgroup_limit()
-            .map(|limit| limit.most)
-            .filter(|limit| *limit < effective_user_limit);
-        ResourceLimits {
-            memory: memory.into_iter().flatten().collect(),
-            max_user_threads,
-            max_cgroup_threads,
+    /// Describes this limit if it leaves no room for another stack.
+    fn describe_if_exhausted(&self) -> Option<String> {
+        if self.used_bytes + LARGE_STACK_BYTES <= self.max_bytes {
+            return None;
         }
-    }
-
-    /// Describes the memory limit that leaves no room for another stack, if there is one.
-    fn describe_exceeded_memory_limit(&self) -> Option<String> {
-        let is_exceeded =
-            |limit: &&MemoryLimit| limit.used_bytes + LARGE_STACK_BYTES > limit.max_bytes;
-        let limit = self.memory.iter().find(is_exceeded)?;
         Some(format!(
             "it uses {} KiB of its {} KiB of {}",
-            limit.used_bytes >> 10,
-            limit.max_bytes >> 10,
-            limit.name
+            self.used_bytes >> 10,
+            self.max_bytes >> 10,
+            self.name
         ))
     }
+}
 
-    /// Describes the lowest limit on the number of threads.
-    fn describe_thread_limit(&self) -> String {
-        if let Some(max) = self.max_cgroup_threads {
-            format!(
-                "the limit for all processes and threads in this container or service is {max} \
-                 (the cgroup's pids.max, set by `docker run --pids-limit` or systemd's TasksMax=)"
-            )
-        } else {
-            let max = self.max_user_threads;
-            let max = max.map_or("unlimited".to_string(), |max| max.to_string());
-            format!("the limit for all of this user's processes and threads is {max} (ulimit -u)")
-        }
+/// Describes the lower of two limits on the number of threads. `None` means unlimited.
+fn describe_thread_limit(max_user_threads: Option<u64>, max_cgroup_threads: Option<u64>) -> String {
+    // The per-user limit does not apply to root.
+    let is_root = read_number("/proc/self/status", "Uid:") == Some(0);
+    let effective_user_limit = max_user_threads.filter(|_| !is_root).unwrap_or(u64::MAX);
+    if let Some(max) = max_cgroup_threads.filter(|max| *max < effective_user_limit) {
+        format!(
+            "the limit for all processes and threads in this container or service is {max} \
+             (the cgroup's pids.max, set by `docker run --pids-limit` or systemd's TasksMax=)"
+        )
+    } else {
+        let max = max_user_threads.map_or("unlimited".to_string(), |max| max.to_string());
+        format!("the limit for all of this user's processes and threads is {max} (ulimit -u)")
     }
 }
 
@@ -151,37 +124,27 @@ impl ResourceLimits {
 mod tests {
     use super::*;
 
-    fn limits(used_kib: u64, max_cgroup_threads: Option<u64>) -> ResourceLimits {
-        let memory = MemoryLimit {
+    #[test]
+    fn a_memory_limit_is_blamed_only_if_it_is_exhausted() {
+        let limit = |used_kib: u64| MemoryLimit {
             name: "memory",
             used_bytes: used_kib << 10,
             max_bytes: 2_000_000 << 10,
         };
-        ResourceLimits {
-            memory: vec![memory],
-            max_user_threads: Some(100),
-            max_cgroup_threads,
-        }
-    }
-
-    #[test]
-    fn a_memory_limit_is_blamed_only_if_it_is_exhausted() {
         assert_eq!(
-            limits(1_999_780, None)
-                .describe_exceeded_memory_limit()
-                .unwrap(),
-            "it uses 1999780 KiB of its 2000000 KiB of memory"
+            limit(1_999_780).describe_if_exhausted().as_deref(),
+            Some("it uses 1999780 KiB of its 2000000 KiB of memory")
         );
-        assert_eq!(limits(90_000, None).describe_exceeded_memory_limit(), None);
+        assert_eq!(limit(90_000).describe_if_exhausted(), None);
     }
 
     #[test]
     fn the_lowest_thread_limit_is_named() {
         assert_eq!(
-            limits(0, None).describe_thread_limit(),
+            describe_thread_limit(Some(100), None),
             "the limit for all of this user's processes and threads is 100 (ulimit -u)"
         );
-        let message = limits(0, Some(50)).describe_thread_limit();
+        let message = describe_thread_limit(Some(100), Some(50));
         assert!(message.contains("is 50 (the cgroup's pids.max"));
     }
 }
