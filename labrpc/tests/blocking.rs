@@ -1,7 +1,9 @@
 //! Checks that code which blocks in a `Drop` or in a closure does not hold up the network.
 
+mod support;
+
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
-use labrpc::{ClientEnd, Latency, Network, Server, Service};
+use labrpc::{ClientEnd, Latency, Network, Service};
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -24,13 +26,8 @@ impl Drop for SlowToDrop {
 
 fn add_server<R: Send + Sync + 'static>(net: &Network, name: &str, receiver: R) -> ClientEnd {
     let ping = |_: &R, (): &(), (): &mut ()| ();
-    let mut server = Server::new();
-    server.add_service(Service::new("Node").method("Ping", &Arc::new(receiver), ping));
-    net.add_server(name, server);
-    let end = net.make_end(name);
-    net.connect(name, name);
-    net.enable(name, true);
-    end
+    let service = Service::new("Node").method("Ping", &Arc::new(receiver), ping);
+    support::add_server(net, name, service)
 }
 
 fn set_latency(net: &Network, latency: Duration) {

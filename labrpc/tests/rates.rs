@@ -1,7 +1,9 @@
 //! Checks the network's delays and loss rates against those of `ProcessReq` in `labrpc.go`.
 
+mod support;
+
 use labrpc::hooks::{Body, Hooks, Rpc};
-use labrpc::{Latency, Network, Server, Service};
+use labrpc::{Latency, Network, Service};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,13 +41,9 @@ fn measure(configure: impl FnOnce(&Network)) -> Delays {
     let net = Network::new();
     let delays = Arc::new(Mutex::new(Delays::default()));
     net.attach(delays.clone());
-    let mut server = Server::new();
     let ping = |(): &(), (): &(), (): &mut ()| ();
-    server.add_service(Service::new("Node").method("Ping", &Arc::new(()), ping));
-    net.add_server("s", server);
-    let end = net.make_end("e");
-    net.connect("e", "s");
-    net.enable("e", true);
+    let service = Service::new("Node").method("Ping", &Arc::new(()), ping);
+    let end = support::add_server(&net, "e", service);
     configure(&net);
     for _ in 0..CALL_COUNT {
         end.call("Node.Ping", &(), &mut ());
