@@ -17,14 +17,19 @@ use std::net::Ipv4Addr;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
+/// Encodes a value without its length prefix.
+fn encode_payload<T: Serialize + ?Sized>(x: &T) -> Vec<u8> {
+    let bytes = encode(x).unwrap();
+    let prefix_len = bytes.iter().take_while(|byte| **byte >= 0x80).count() + 1;
+    bytes[prefix_len..].to_vec()
+}
+
 /// Asserts that `x` survives encoding and decoding, both as a single value and in a stream.
 #[track_caller]
 fn assert_round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(x: T) {
     // labgob has a serializer of its own, which must write what bincode's would.
     let payload = bincode::Options::serialize(bincode::DefaultOptions::new(), &x).unwrap();
-    let encoded = encode(&x).unwrap();
-    let prefix_len = encoded.iter().take_while(|byte| **byte >= 0x80).count() + 1;
-    assert_eq!(encoded[prefix_len..], payload, "{x:?}");
+    assert_eq!(encode_payload(&x), payload, "{x:?}");
 
     let bytes = encode(&x).unwrap();
     assert_eq!(decode::<T>(&bytes).unwrap(), x);

@@ -109,16 +109,6 @@ struct StructWithOnlySkippedFields {
     cache: [u64; 8],
 }
 
-/// Encodes a value without its length prefix.
-fn encode_payload<T: Serialize + ?Sized>(x: &T) -> Vec<u8> {
-    let bytes = encode(x).unwrap();
-    let length = bytes
-        .iter()
-        .position(|byte| *byte < 0x80)
-        .map_or(0, |last| last + 1);
-    bytes[length..].to_vec()
-}
-
 /// Prepends a length prefix to an encoded value.
 fn add_length_prefix(value: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::new();
