@@ -21,7 +21,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-TEST_NAME = "test_figure8_2c"
+# Simulating this test must take longer than STARTUP_CPU_NANOSECONDS.
+TEST_NAME = "test_reliable_churn_2c"
 FULL_SCORE = 5
 GRADER_OPTIONS = (
     f"--part 2C --tests {TEST_NAME} --time simulated --seeds 10 --long-seeds 10 --first-seed 1 "
