@@ -1,9 +1,8 @@
 //! labrpc.
 
 use crossbeam_channel::unbounded;
-use labrpc::{
-    ClientEnd, Latency, Network, Receiver, Server, Service, TaskName, current_task, go, make_service,
-};
+use labrpc::{ClientEnd, Latency, Network, Receiver, Server, Service, make_service};
+use labrpc::{TaskName, current_task, go};
 use std::sync::Arc;
 use std::time::Duration;
 
