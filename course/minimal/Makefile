@@ -100,7 +100,7 @@ handin:
 	  echo 'help: lib.rs is not submitted, so move a module from there to raft.rs or common.rs,'; \
 	  echo '  as `pub mod NAME { ... }`. Call it `crate::raft::NAME` or `crate::common::NAME`.'; \
 	} >&2; exit 1; fi
-	@mkdir -p "$(GIVEN_DIR)" && tar -xzf $(GIVEN_ARCHIVE) -C "$(GIVEN_DIR)"
+	@mkdir -p "$(GIVEN_DIR)" && tar -xmzf $(GIVEN_ARCHIVE) -C "$(GIVEN_DIR)"
 	@changed=$$(tar -tzf $(GIVEN_ARCHIVE) | grep -vxF $(addprefix -e ,$(STUDENT_FILES) Cargo.lock) | \
 	  while read -r file; do \
 	    diff --strip-trailing-cr "$$file" "$(GIVEN_DIR)/$$file" &>/dev/null || echo "$$file"; \
@@ -109,7 +109,7 @@ handin:
 	  echo "warning: you changed these files, but the grader uses the originals:"; \
 	  printf '  %s\n' $$changed; \
 	  for file in $(SUBMITTED); do cp $$file "$(GIVEN_DIR)/$$file" || exit; done; \
-	  (cd "$(GIVEN_DIR)" && touch $(STUDENT_FILES) && \
+	  (cd "$(GIVEN_DIR)" && \
 	    CARGO_TARGET_DIR=target cargo check -q -p $(PACKAGE) --test test_test) || { \
 	    echo "make handin: your submission does not compile with the originals, in $(GIVEN_DIR)"; \
 	    echo "help: move your additions into $(notdir $(SUBMITTED)), and use no other crates"; \

@@ -29,6 +29,8 @@ pub fn unpack_pristine_files(workspace: &Path, destination: &Path) -> Result<boo
     let Some(mut archive) = open_archive(workspace)? else {
         return Ok(false);
     };
+    // Every release gives its files the same date, so cargo would reuse an earlier release's build.
+    archive.set_preserve_mtime(false);
     archive
         .unpack(destination)
         .with_context(|| format!("cannot unpack {PRISTINE_ARCHIVE_PATH}"))?;
