@@ -63,12 +63,14 @@ const findRequest = () =>
   selectAll(".message").find(({ title }) => title.endsWith("1: AppendEntries (1)"));
 await stepUntil(findRequest);
 assert(!shownIndexes().includes(2), "the latest entries");
-// The browser scrolls only what it has already drawn.
-for (let count = 0; count < 2; count++) await new Promise(requestAnimationFrame);
 const wheel = { type: "mouseWheel", deltaX: -2000, deltaY: 0 };
 const logs = centerOf(document.getElementById("cluster-logs"));
-await askDriver("Input.dispatchMouseEvent", { ...wheel, ...logs });
-await waitUntil(() => shownIndexes()[0] === 1);
+// A busy browser ignores the wheel until it has drawn the table, so keep turning it.
+await waitUntil(async () => {
+  await askDriver("Input.dispatchMouseEvent", { ...wheel, ...logs });
+  await sleep(500);
+  return shownIndexes()[0] === 1;
+});
 await clickOn(findRequest());
 await askDriver("screenshot", "clicked-message");
 assert(shownIndexes().includes(12), "the message's entry");

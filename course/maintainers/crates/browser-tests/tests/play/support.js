@@ -38,7 +38,7 @@ const sleep = (millis) => new Promise((resolve) => setTimeout(resolve, millis));
 
 async function waitUntil(isReached) {
   const deadline = Date.now() + 150000;
-  while (!isReached()) {
+  while (!(await isReached())) {
     assert(Date.now() < deadline, `${isReached}, but timed out`);
     await sleep(10);
   }
