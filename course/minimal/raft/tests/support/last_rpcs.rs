@@ -35,9 +35,7 @@ struct Route {
 
 impl Hooks for LastRpcs {
     fn on_register(&self, method: &str, handler: Describers, _path: &'static str) {
-        let handlers = &mut self.0.lock().handlers;
-        handlers.retain(|(name, _)| name != method);
-        handlers.push((method.into(), handler));
+        self.0.lock().handlers.push((method.into(), handler));
     }
 
     /// Returns an ID whose low 16 bits are the route. The rest is the RPC's number on that route.
@@ -114,16 +112,14 @@ impl Traffic {
             }
 
             // Servers with the same messages share a row. The newest row comes first.
+            routes.sort_by_key(|route| std::cmp::Reverse(route.time));
             for _ in 0..max_rows {
-                let Some(&last) = routes.iter().max_by_key(|route| route.time) else {
-                    break;
-                };
+                let Some(&last) = routes.first() else { break };
                 let messages = self.describe_messages(last);
                 let is_same = |route: &mut &Route| self.describe_messages(route) == messages;
                 let same = Vec::from_iter(routes.extract_if(.., is_same));
                 let names = sort_distinct(same.iter().map(|route| &*route.server)).join(",");
-                let first_time = same.iter().map(|route| route.time).min();
-                let mut times = vec![seconds(first_time.unwrap_or_default()), seconds(last.time)];
+                let mut times = vec![seconds(same[same.len() - 1].time), seconds(last.time)];
                 times.dedup();
                 let times = times.join("-");
                 text += &wrap(&format!("  to {names} at {times} s: {messages}"));
@@ -138,7 +134,7 @@ impl Traffic {
     fn describe_messages(&self, route: &Route) -> String {
         // A handler accepts some types besides its own, but only its reply proves that.
         let accepts = |one: &&Describers| one.args_type == route.args_type || route.reply.is_some();
-        let handler = self.handlers.iter().find(|(name, _)| *name == route.method);
+        let handler = self.handlers.iter().rfind(|one| one.0 == route.method);
         let handler = handler.map(|(_, handler)| handler).filter(accepts);
         let args = handler.map(|handler| shorten(handler.args.describe(&route.args)));
         let args = args.unwrap_or(format!("a value of type {}", route.args_type));
@@ -150,15 +146,12 @@ impl Traffic {
     }
 }
 
-/// A `BTreeSet` would do this too, but it takes much longer to compile.
+/// A `BTreeSet` would do this too, but it takes longer to compile.
 fn sort_distinct<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
-    let mut sorted = Vec::new();
-    for name in names {
-        if let Err(position) = sorted.binary_search(&name) {
-            sorted.insert(position, name);
-        }
-    }
-    sorted
+    let mut names = Vec::from_iter(names);
+    names.sort_unstable();
+    names.dedup();
+    names
 }
 
 fn seconds(time: Duration) -> String {
