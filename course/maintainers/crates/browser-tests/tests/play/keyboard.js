@@ -1,6 +1,6 @@
 // Types, clicks and scrolls in the page of Lab 2. It ends with a message selected.
 /* global askDriver, assert, assertEqual, caption, centerOf, clickOn, cluster, isOnScreen, pressKey,
-   report, rpcNumber, seek, selectAll, steps, stepUntil, textOf, typeInto, typeSteps,
+   report, rpcNumber, seek, selectAll, sleep, steps, stepUntil, textOf, typeInto, typeSteps,
    waitUntil */
 
 const editor = "#step-editor textarea";
