@@ -15,6 +15,7 @@ mod launcher;
 mod leak_warning;
 mod libtest;
 mod line_reader;
+mod next_step;
 mod old_build;
 mod ordered_jobs;
 mod ordered_runner;
@@ -129,10 +130,10 @@ pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -
     if let Some(seed) = replayed_seed {
         eprint!("{}", passed_replay_note(seed, &outcomes));
     }
-    if lab::HAS_MAKE && student_lab.is_some() && has_failed && arguments.filters.is_empty() {
-        eprintln!("note: to see only the first graded test that fails, run: make next");
-    }
     if let Some(lab) = student_lab {
+        if has_failed && arguments.filters.is_empty() {
+            next_step::print_notes(lab, &outcomes);
+        }
         has_failed |= !own_tests::run_unit_tests(lab, &arguments)?;
     }
 
