@@ -49,7 +49,7 @@ pub fn describe_machine_cause(
             lacks_threads: true,
             ..
         } => return Some(THREADS_EXHAUSTED_CAUSE.to_string()),
-        TestFailure::OutOfMemory { .. } => return None,
+        TestFailure::OutOfMemory { .. } | TestFailure::OutOfSharedMemory { .. } => return None,
         TestFailure::Ended { status: None } => {
             return Some("the grader lost track of its process".to_string());
         }

@@ -32,8 +32,9 @@ impl ReachedLimit {
             TestFailure::Failed { failure, .. } => &failure.to_string(),
             // A process that cannot report its failure prints the cause as it ends.
             TestFailure::Ended { .. } => output,
-            TestFailure::OutOfMemory { limit_mib } => {
-                return Some(ReachedLimit::Memory { mib: *limit_mib });
+            TestFailure::OutOfMemory { limit_mib: mib }
+            | TestFailure::OutOfSharedMemory { budget_mib: mib } => {
+                return Some(ReachedLimit::Memory { mib: *mib });
             }
             TestFailure::NotStarted(_) | TestFailure::Hung(_) => return None,
         };

@@ -2,6 +2,7 @@
 //! child process.
 
 mod arguments;
+mod capacity;
 mod cargo_command;
 mod child_process;
 mod child_results;
@@ -47,7 +48,7 @@ pub use skipped::skip_tests;
 pub use test_binary::TestBinary;
 pub use test_result::{FinishedTest, TestFailure, TestPass};
 
-use crate::environment::read_settings;
+use crate::environment::{Jobs, read_settings};
 use crate::failure_memory::FailureMemory;
 use crate::terminal::{divert_test_output, write_stdout, write_test_output};
 use crate::test::Test;
@@ -85,6 +86,9 @@ pub(crate) fn run(default_limit: Duration, tests: &[Test], simulated: &[Test]) -
         divert_test_output();
     }
     let mut environment = read_settings()?;
+    if let Some(count) = arguments.test_threads {
+        environment.jobs = Some(Jobs::Fixed(count));
+    }
     let names: Vec<&str> = tests
         .iter()
         .chain(simulated)

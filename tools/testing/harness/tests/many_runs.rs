@@ -31,6 +31,23 @@ fn tests_overlap_but_print_as_if_they_ran_in_turn() {
 }
 
 #[test]
+fn test_threads_option_overrides_the_variable() {
+    let arguments = ["partner_waits", "partner_signals", "--test-threads", "2"];
+    let env = [("LAB_JOBS", "1"), ("SAMPLE_LIMIT", "20")];
+    run(&SampleBinaryCopy::create(), &arguments, &env).assert_passed_with(&["2 passed"]);
+}
+
+#[test]
+fn wait_shows_progress_and_only_one_failure_mentions_the_load() {
+    let env = [("LAB_JOBS", "2"), ("SAMPLE_LIMIT", "13")];
+    let tests = ["is_stuck_for_a_while", "hangs"];
+    let output = run(&SampleBinaryCopy::create(), &tests, &env);
+    output.assert_failed_with(&[" s: 0 finished, 2 running]", "2 failed"]);
+    let notes = output.text.matches("while other tests were running");
+    assert_eq!(notes.count(), 1, "{}", output.text);
+}
+
+#[test]
 fn long_output_is_shortened_only_beside_other_tests() {
     let binary = SampleBinaryCopy::create();
     for is_simulated in support::LAB_SIM_VALUES {

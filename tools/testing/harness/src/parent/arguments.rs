@@ -44,9 +44,9 @@ Options:
       --report-time      Add each test's duration to its result
       --nocapture        Print each test's name before its output, and its result after it
       --color WHEN       auto, always or never
+      --test-threads N   Run N tests at once, whatever LAB_JOBS says
       --show-output, --test, -Z OPTION
                          Ignored; accepted because cargo and editors pass them
-      --test-threads N   Ignored; LAB_JOBS sets how many tests run at once
   -run FILTER            Same as FILTER, as in go test
   -v                     Ignored; accepted because go test has it
   -h, --help             Print this help
@@ -68,6 +68,8 @@ const GO_IGNORED_FLAGS: [&str; 2] = ["-v", "-test.v"];
 pub(super) struct Arguments {
     pub(super) filters: Vec<String>,
     pub(super) help: bool,
+    /// The value of `--test-threads`.
+    pub(super) test_threads: Option<usize>,
     /// The value of [`OUTCOMES_OPTION`].
     pub(super) outcomes_file: Option<PathBuf>,
     /// Whether [`AFTER_FAILURE_OPTION`] was given.
@@ -139,9 +141,9 @@ impl Arguments {
             }
             "--test-threads" => {
                 let threads = take_value()?;
-                let is_positive = threads.parse().is_ok_and(|threads: usize| threads > 0);
+                self.test_threads = threads.parse().ok().filter(|&count| count > 0);
                 ensure!(
-                    is_positive,
+                    self.test_threads.is_some(),
                     "--test-threads {threads}: expected a positive integer"
                 );
             }
@@ -224,7 +226,7 @@ fn hint_for_unsupported_option(option: &str) -> Option<&'static str> {
             "there are no benchmarks, but labrpc's test_benchmark prints its timing"
         }
         "-count" | "--count" | "-test.count" => "set LAB_RUNS to the number of runs",
-        "-parallel" => "set LAB_JOBS to the number of tests that run at once",
+        "-parallel" => "use --test-threads",
         "-race" | "--race" => "safe Rust rejects data races at compile time",
         "-timeout" | "--timeout" => "each test has a fixed time limit",
         "-failfast" | "-short" | "-cover" | "-cpu" => "remove it",

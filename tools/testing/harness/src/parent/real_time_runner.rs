@@ -1,7 +1,7 @@
 //! Runs tests in real time, once or repeatedly, and alone or side by side. The output always has
 //! the order and format of tests that run one after the other.
 
-use super::job_limit::max_real_time_tests;
+use super::job_limit::{max_real_time_tests, measure_capacity};
 use super::leak_warning::LeakWarningLimit;
 use super::ordered_jobs::start_jobs;
 use super::outcome::{FailureSummary, PrintedFailure, TestOutcome, TestWarning};
@@ -11,12 +11,16 @@ use super::test_binary::{TestBinary, launcher_for};
 use super::test_result::FinishedTest;
 use crate::environment::Environment;
 use crate::protocol::{RunRequest, TrustLevel};
+use crate::status_line::StatusLine;
 use crate::terminal::{format_for_terminal, wrap_message, write_test_output};
 use anyhow::Result;
-use crossbeam_channel::{Receiver, Sender};
+use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
+
+/// How long to wait for a test's output before the progress is shown.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The tests to run, and how to run them.
 pub(super) struct RealTimeTests {
@@ -34,11 +38,17 @@ pub(super) struct RealTimeRunner {
     shared: Arc<SharedState>,
     /// The events of each job in order, or `None` if the tests run one at a time.
     jobs: Option<Receiver<Receiver<RunEvent>>>,
+    started: Instant,
+    status_line: StatusLine,
+    /// Whether a failure has had the note about running its test alone.
+    has_noted_load: AtomicBool,
 }
 
 struct SharedState {
     tests: RealTimeTests,
     is_side_by_side: bool,
+    /// How much memory the tests may use together, if they run side by side.
+    memory_budget_mib: Option<u64>,
     /// The index of the test whose outcome comes next. Any runs of earlier tests are canceled.
     current_test: AtomicUsize,
     started_runs: AtomicU64,
@@ -77,9 +87,11 @@ impl RealTimeRunner {
         let runs_per_test = tests.environment.runs_per_test;
         let total_runs = runs_per_test.saturating_mul(tests.names.len() as u64);
         let workers = total_runs.min(max_real_time_tests(&tests.environment) as u64) as usize;
+        let is_side_by_side = workers > 1;
         let shared = Arc::new(SharedState {
             tests,
-            is_side_by_side: workers > 1,
+            is_side_by_side,
+            memory_budget_mib: is_side_by_side.then(|| measure_capacity().memory_budget_mib()),
             current_test: AtomicUsize::new(0),
             started_runs: AtomicU64::new(0),
             finished_runs: AtomicU64::new(0),
@@ -92,7 +104,13 @@ impl RealTimeRunner {
             let work = move |job, events: &Sender<RunEvent>| shared.run_job(job, events);
             jobs = Some(start_jobs(queue, workers, work)?);
         }
-        Ok(RealTimeRunner { shared, jobs })
+        Ok(RealTimeRunner {
+            shared,
+            jobs,
+            started: Instant::now(),
+            status_line: StatusLine::new(false),
+            has_noted_load: AtomicBool::new(false),
+        })
     }
 
     /// Waits for the next test, and returns its outcome. Unless the options ask for a quiet run,
@@ -147,10 +165,17 @@ impl RealTimeRunner {
             text,
             replay_command: String::new(),
         };
+        let mut failure = summarize_failures(&failures, run_count, printed_failure);
+        if let Some(failure) = &mut failure
+            && failures.iter().all(|run| run.was_beside_others)
+            && !self.has_noted_load.swap(true, Ordering::SeqCst)
+        {
+            failure.replay_instructions = tests.format_note_about_load(name);
+        }
         TestOutcome {
             test: name.to_string(),
             output,
-            failure: tests.summarize_failures(name, &failures, run_count, printed_failure),
+            failure,
             warnings: warnings.into_iter().map(to_warning).collect(),
             duration,
         }
@@ -169,7 +194,8 @@ impl RealTimeRunner {
 
     /// Forwards the next job's output, and returns its run, if it has one.
     fn receive_run(&self, on_output: &mut dyn FnMut(&[u8])) -> Option<FinishedRun> {
-        for event in self.jobs.as_ref()?.recv().ok()? {
+        let events = self.jobs.as_ref()?.recv().ok()?;
+        while let Some(event) = self.wait_for_event(&events) {
             match event {
                 // The child wrote to a pipe, so it could not format its text for the terminal.
                 RunEvent::Output(bytes) => match std::str::from_utf8(&bytes) {
@@ -182,6 +208,26 @@ impl RealTimeRunner {
             }
         }
         None
+    }
+
+    /// Returns a job's next event, if it has one, and shows the progress until then.
+    fn wait_for_event(&self, events: &Receiver<RunEvent>) -> Option<RunEvent> {
+        let mut event = events.recv_timeout(PROGRESS_INTERVAL);
+        while matches!(event, Err(RecvTimeoutError::Timeout)) {
+            if !self.shared.tests.options.is_quiet {
+                self.status_line.show(|| self.format_progress());
+            }
+            event = events.recv_timeout(PROGRESS_INTERVAL);
+        }
+        self.status_line.clear();
+        event.ok()
+    }
+
+    fn format_progress(&self) -> String {
+        let finished = self.shared.finished_runs.load(Ordering::SeqCst);
+        let running = self.shared.started_runs.load(Ordering::SeqCst) - finished;
+        let seconds = self.started.elapsed().as_secs();
+        format!("  [{seconds} s: {finished} finished, {running} running]")
     }
 }
 
@@ -232,6 +278,7 @@ impl SharedState {
             trust,
             lists_late_panic: true,
             is_side_by_side: self.is_side_by_side,
+            memory_budget_mib: self.memory_budget_mib,
             omits_leak_warning: self.leak_warning.has_warned(),
             run_number: (tests.environment.runs_per_test > 1).then_some(number),
             ..RunRequest::new(name, tests.environment.options.clone())
@@ -260,38 +307,37 @@ impl SharedState {
 }
 
 impl RealTimeTests {
-    /// Returns `None` if there are no `failures`.
-    fn summarize_failures(
-        &self,
-        name: &str,
-        failures: &[FinishedRun],
-        run_count: u64,
-        printed: Option<PrintedFailure>,
-    ) -> Option<FailureSummary> {
-        let first = failures.first()?;
-        let mut summary = FailureSummary {
-            message: first.test.summary(),
-            repeats_output: first.test.failure().is_some() && run_count == 1,
-            printed,
-            ..FailureSummary::default()
-        };
-        if run_count > 1 {
-            summary.message += &format!("\n{} of {run_count} runs failed:", failures.len());
-            for run in failures {
-                let message = run.test.summary();
-                let first_line = message.lines().next().unwrap_or_default();
-                summary.message += &wrap_message(&format!("\n  run {}: {first_line}", run.number));
-            }
-        }
-        if failures.iter().all(|run| run.was_beside_others) {
-            let cargo = self.binary.as_ref().map(TestBinary::cargo_command);
-            summary.replay_instructions = format!(
-                "note: {name} failed while other tests were running.\n  \
-                 A busy machine can make correct code miss a time limit. To run the test \
-                 alone:\n    {}\n",
-                report::real_time_command(cargo.as_deref(), name)
-            );
-        }
-        Some(summary)
+    fn format_note_about_load(&self, name: &str) -> String {
+        let cargo = self.binary.as_ref().map(TestBinary::cargo_command);
+        format!(
+            "note: {name} failed while other tests were running.\n  \
+             A busy machine can cause a timeout, but not a wrong result. To run the test \
+             alone:\n    {}\n",
+            report::real_time_command(cargo.as_deref(), name)
+        )
     }
+}
+
+/// Returns `None` if there are no `failures`.
+fn summarize_failures(
+    failures: &[FinishedRun],
+    run_count: u64,
+    printed: Option<PrintedFailure>,
+) -> Option<FailureSummary> {
+    let first = failures.first()?;
+    let mut summary = FailureSummary {
+        message: first.test.summary(),
+        repeats_output: first.test.failure().is_some() && run_count == 1,
+        printed,
+        ..FailureSummary::default()
+    };
+    if run_count > 1 {
+        summary.message += &format!("\n{} of {run_count} runs failed:", failures.len());
+        for run in failures {
+            let message = run.test.summary();
+            let first_line = message.lines().next().unwrap_or_default();
+            summary.message += &wrap_message(&format!("\n  run {}: {first_line}", run.number));
+        }
+    }
+    Some(summary)
 }

@@ -270,7 +270,7 @@ pub(super) fn run_child(
     // A simulation that runs out of real time is inconclusive anyway.
     let is_slow_simulation =
         request.simulation.is_some() && !has_exited && !results.has_final_result();
-    let reached_memory_limit = child.reached_memory_limit;
+    let memory_failure = child.memory_failure;
     let is_simulator_limit = results.is_simulator_limit;
     if request.is_untrusted() && !results.has_started && !is_slow_simulation && !is_simulator_limit
     {
@@ -312,8 +312,8 @@ pub(super) fn run_child(
         }
         result
     } else {
-        let mut finished = FinishedTest::from(match reached_memory_limit {
-            Some(limit_mib) => TestFailure::OutOfMemory { limit_mib },
+        let mut finished = FinishedTest::from(match memory_failure {
+            Some(failure) => failure,
             None if has_exited => TestFailure::Ended { status },
             None => TestFailure::Hung(limit),
         });
@@ -353,7 +353,7 @@ fn supervise(
         }
         // A failure report that is being written is worth finishing.
         let is_abandoned = is_canceled() && !results.has_final_result();
-        let has_reached_limit = results.is_over_budget() || child.reached_memory_limit.is_some();
+        let has_reached_limit = results.is_over_budget() || child.memory_failure.is_some();
         if has_reached_limit || next_poll == deadline || is_abandoned {
             return false;
         }
