@@ -19,6 +19,7 @@ help:
 	@echo "make update    Move this folder to the new handout HANDOUT=FILE, and keep your work."
 	@echo
 	@echo "LAB_RUNS=N runs each test N times, or until it fails."
+	@echo "LAB_JOBS=N runs N tests at once. By default, as many run as the machine can take."
 
 lab2 lab2a lab2b lab2c: PACKAGE = raft
 lab3 lab3a lab3b: PACKAGE = kvraft
@@ -28,21 +29,14 @@ FIND_PROGRAM = $(BUILD_TESTS) --message-format=json 2>/dev/null | \
   sed -n 's/.*"executable":"\([^"]*\)".*/\1/p'
 
 # `cargo test` runs tests in alphabetical order. To keep Go's order, this sorts their names as in
-# the source, runs each test separately, and hides the summary of each run. With more than one
-# thread, Rust prints a test's name after its output.
+# the source, and gives them to a program that runs them side by side.
 lab2 lab2a lab2b lab2c lab3 lab3a lab3b:
 	$(BUILD_TESTS)
-	@set -o pipefail; passed=0; failed=0; program=$$($(FIND_PROGRAM)); \
+	@program=$$($(FIND_PROGRAM)); \
 	names=$$("$$program" --list | sed -n 's/\(_$(@:lab%=%)[abc]*\): test$$/\1/p'); \
-	ignored=$$("$$program" --list --ignored); \
-	for name in $$({ sed -n 's/^fn \(.*\)().*/\1/p' $(TEST_FILE); echo "$$names"; } | \
-	  grep -xF "$$names" | awk '!seen[$$0]++'); do \
-	  grep -qxF "$$name: test" <<<"$$ignored" && { echo "test $$name ... ignored"; continue; }; \
-	  if "$$program" --exact $$name --test-threads=2 | \
-	    grep --line-buffered -avxE " *|running 1 test|failures:|    $$name|test result: .*"; \
-	  then ((++passed)); else ((++failed)); fi; \
-	done; \
-	echo "$$passed passed, $$failed failed"; ((passed > 0 && failed == 0))
+	cargo run -q --package side-by-side -- "$$program" $$( \
+	  { sed -n 's/^fn \(.*\)().*/\1/p' $(TEST_FILE); echo "$$names"; } | \
+	  grep -xF "$$names" | awk '!seen[$$0]++')
 
 test:
 	cargo test --workspace --no-fail-fast

@@ -15,6 +15,7 @@ git ls-files course/minimal | while IFS= read -r source; do
   mkdir -p "$(dirname "$path")"
   cp "$source" "${path%.in}"
 done
+cp tools/testing/harness/src/parent/capacity.rs "$handout/raft/tests/support/side-by-side"
 
 for path in "$handout"/*/tests/test_test.rs; do
   if ! grep -qxF "$TEST_FILE_MARK" "$path"; then

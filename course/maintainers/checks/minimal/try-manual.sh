@@ -32,7 +32,7 @@ list_commands() {
 try_command() {
   case $1 in
     # Only the full handout reads the other variables, and the minimal one would ignore them.
-    LAB_RUNS=*) try_command "${1#* }" ;;
+    LAB_RUNS=* | LAB_JOBS=*) try_command "${1#* }" ;;
     *LAB_*) false ;;
     *" >"*) try_command "${1%% >*}" ;;
     "make lab"* | "make debug "* | "make update "*) bash -c "$1 --dry-run" ;;

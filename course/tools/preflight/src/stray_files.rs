@@ -96,7 +96,7 @@ fn list_used_files(handout: &Path, package: &str) -> Result<BTreeSet<PathBuf>> {
     for file in list_files(&folder)? {
         let path = file.strip_prefix(&folder)?.to_string_lossy();
         let is_crate_root = match path.split('/').collect::<Vec<_>>()[..] {
-            ["build.rs"] | ["src", "lib.rs"] => true,
+            ["build.rs"] | ["src", "lib.rs"] | ["tests", "support", _, "lib.rs"] => true,
             ["tests" | "examples" | "benches", _, "main.rs"] => true,
             ["tests" | "examples" | "benches", name] => name.ends_with(".rs"),
             _ => false,

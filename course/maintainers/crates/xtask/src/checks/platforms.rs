@@ -32,7 +32,15 @@ pub fn check_windows(context: &Context<'_>) -> Result<()> {
 pub fn check_minimal_handout(context: &Context<'_>) -> Result<()> {
     enter_minimal_handout(context, &[])?;
     context.run(cmd!(context.shell, "cargo fmt --all --check"))?;
-    let packages = ["raft", "kvraft", "labrpc", "labgob", "test-attribute"].map(String::from);
+    let packages = [
+        "raft",
+        "kvraft",
+        "labrpc",
+        "labgob",
+        "side-by-side",
+        "test-attribute",
+    ]
+    .map(String::from);
     lint_for_target(context, "aarch64-apple-darwin", &packages)?;
     lint_for_target(context, "x86_64-pc-windows-msvc", &packages)?;
     check_oldest_rust(context)
