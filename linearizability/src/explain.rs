@@ -1,9 +1,12 @@
 //! Explains why a history is not linearizable. The Go lab has nothing like this.
+//!
+//! A search that fails has an *obstacle*, which is a return that no order gets past. If the history
+//! before it is linearizable, the obstacle is to blame. Otherwise, there is an earlier obstacle.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use crate::linearizability::{Search, convert_operations, find_illegal, sort_by_return};
+use crate::linearizability::{Search, convert_operations, finish_next};
 use crate::model::{CheckResult, Model, Operation};
 
 /// The result of [`explain_operations`].
@@ -11,7 +14,7 @@ use crate::model::{CheckResult, Model, Operation};
 pub struct Explanation {
     /// The result for the whole history.
     pub result: CheckResult,
-    /// The parts that were found not to be linearizable, with the earliest violation first.
+    /// The parts that are not linearizable, earliest first. Those that name no operation are last.
     pub violations: Vec<Violation>,
 }
 
@@ -20,14 +23,15 @@ pub struct Explanation {
 pub struct Violation {
     /// The operations in this part, sorted by call time.
     pub operations: Vec<usize>,
-    /// The longest valid order of some of them that was found in time.
+    /// A valid order with all operations that returned before the refused one.
     pub order: Vec<usize>,
-    /// The operations whose timing would allow them to come next, sorted by return time.
+    /// The first operation to return a result that contradicts the earlier ones. If time ran out
+    /// before that operation was found, this and `order` are empty.
     pub refused: Vec<usize>,
 }
 
 /// Like [`check_operations_timeout`](crate::check_operations_timeout), but checks every part, and
-/// searches each one that fails again for its longest valid order.
+/// finds the first wrong result in each one that fails.
 pub fn explain_operations<M: Model>(
     model: &M,
     history: &[Operation<M::Input, M::Output>],
@@ -38,40 +42,27 @@ pub fn explain_operations<M: Model>(
     let mut unstarted = parts.map(|part| Search::new(model, part, deadline, None));
     let mut waiting = VecDeque::new();
     let mut violations = Vec::new();
-    while let Some(search) = find_illegal(&mut unstarted, &mut waiting) {
-        if search.longest.is_none() {
-            waiting.push_back(Search::new(model, search.part, deadline, Some(Vec::new())));
-        } else {
-            violations.extend(to_violation(search));
+    let mut result = CheckResult::Ok;
+    while let Some((search, outcome)) = finish_next(&mut unstarted, &mut waiting) {
+        match (outcome, search.stop_before) {
+            (CheckResult::Illegal, _) => waiting.push_back(search.restart_before_obstacle()),
+            (CheckResult::Ok, None) => {}
+            (CheckResult::Unknown, None) => result = CheckResult::Unknown,
+            (CheckResult::Ok, Some(id)) => violations.push(Violation {
+                operations: search.part.iter().map(|op| op.index).collect(),
+                order: search.order().map(|id| search.part[id].index).collect(),
+                refused: vec![search.part[id].index],
+            }),
+            (CheckResult::Unknown, Some(_)) => violations.push(Violation {
+                operations: search.part.iter().map(|op| op.index).collect(),
+                order: Vec::new(),
+                refused: Vec::new(),
+            }),
         }
     }
-    let is_finished = waiting.is_empty();
-    violations.extend(waiting.into_iter().filter_map(to_violation));
-    violations.sort_by_key(|violation| violation.refused.first().map(|&i| history[i].ret));
-    let result = match violations.first() {
-        Some(_) => CheckResult::Illegal,
-        None if is_finished => CheckResult::Ok,
-        None => CheckResult::Unknown,
-    };
-    Explanation { result, violations }
-}
-
-/// Returns what a search for the longest order has found, or `None` for any other search.
-fn to_violation<M: Model>(mut search: Search<'_, M>) -> Option<Violation> {
-    search.record_longest();
-    let order = search.longest?;
-    let part = &search.part;
-    let mut is_remaining = vec![true; part.len()];
-    for &id in &order {
-        is_remaining[id] = false;
+    violations.sort_by_key(|found| found.refused.first().map_or(i64::MAX, |&i| history[i].ret));
+    if !violations.is_empty() {
+        result = CheckResult::Illegal;
     }
-    let mut refused = sort_by_return(part);
-    refused.retain(|&id| is_remaining[id]);
-    let first_return = part[*refused.first()?].ret;
-    refused.retain(|&id| part[id].call <= first_return);
-    Some(Violation {
-        operations: part.iter().map(|operation| operation.index).collect(),
-        order: order.iter().map(|&id| part[id].index).collect(),
-        refused: refused.iter().map(|&id| part[id].index).collect(),
-    })
+    Explanation { result, violations }
 }

@@ -8,6 +8,8 @@
 
 #[path = "test_test/brute_force.rs"]
 mod brute_force;
+#[path = "test_test/explanations.rs"]
+mod explanations;
 #[path = "../examples/history/register.rs"]
 mod register;
 

@@ -38,7 +38,9 @@ fn build_page_data(title: &str, history: &History, explanation: &Explanation) ->
             history.clients[index],
             history.describe(index)
         ),
-        (CheckResult::Illegal, None) => "not linearizable".to_string(),
+        (CheckResult::Illegal, None) => {
+            "not linearizable: the search for the wrong operation timed out".to_string()
+        }
         (CheckResult::Unknown, _) => "not decided: the check timed out".to_string(),
     };
     let axis = TimeAxis::from_history(&history.operations);
@@ -62,11 +64,11 @@ fn build_page_data(title: &str, history: &History, explanation: &Explanation) ->
     })
 }
 
-/// Returns the JSON for a part of the history that is not linearizable. It lists the part's longest
-/// valid order and the operations that cannot follow that order.
+/// Returns the JSON for a part of the history that is not linearizable. It lists the part's first
+/// wrong operation, if that was found in time, and a valid order of those before it.
 fn counterexample_json(part: &Violation) -> Value {
     let note = format!(
-        "The longest valid order contains {} of the {} operations in this part.",
+        "The valid order before it contains {} of the {} operations in this part.",
         part.order.len(),
         part.operations.len()
     );

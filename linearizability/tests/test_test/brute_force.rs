@@ -1,6 +1,8 @@
 //! Compares the checker with a brute-force checker, which tries every order, on small random
 //! histories.
 
+use std::cmp::max_by_key;
+
 use linearizability::{Explanation, Violation};
 
 use super::*;
@@ -52,23 +54,27 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
             })
     }
 
-    /// Returns the length of the longest valid order that starts with `order`, by trying them all.
-    fn longest_length(
+    /// Returns the first operation to return of those that `order` lacks, after extending `order`
+    /// in every valid way to make that as late as possible. Returns `None` if an order is complete.
+    fn first_wrong_operation(
         &self,
         part: &[&Operation<I, O>],
         state: &S,
         order: &mut Vec<usize>,
-    ) -> usize {
-        let mut longest = order.len();
+    ) -> Option<usize> {
+        let return_rank = |number: &usize| (part[*number].ret, *number);
+        let remaining = (0..part.len()).filter(|number| !order.contains(number));
+        let mut latest = remaining.min_by_key(return_rank)?;
         for next in next_candidates(part, order) {
             let mut state = state.clone();
             if self.accepts(&mut state, part[next]) {
                 order.push(next);
-                longest = longest.max(self.longest_length(part, &state, order));
+                let wrong = self.first_wrong_operation(part, &state, order);
                 order.pop();
+                latest = max_by_key(latest, wrong?, return_rank);
             }
         }
-        longest
+        Some(latest)
     }
 
     /// Generates a linearizable history and then mutates it, which may make it illegal. Times come
@@ -160,10 +166,11 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
         let mut illegal_count = 0;
         for mut operations in model.partition(history) {
             operations.sort_by_key(|operation| operation.call);
-            let longest = self.longest_length(&operations, &self.initial_state, &mut Vec::new());
-            if longest == operations.len() {
+            let state = &self.initial_state;
+            let Some(wrong) = self.first_wrong_operation(&operations, state, &mut Vec::new())
+            else {
                 continue;
-            }
+            };
             illegal_count += 1;
             let is_this_part = |violation: &&Violation| {
                 let listed = violation
@@ -176,8 +183,8 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
             };
             let violation = violations.iter().find(is_this_part).unwrap();
             assert_eq!(
-                violation.order.len(),
-                longest,
+                violation.refused,
+                [violation.operations[wrong]],
                 "{violation:#?} of {history:#?}"
             );
             self.assert_violation_is_valid(violation, &operations);
@@ -191,8 +198,8 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
         assert_eq!(explanation.result, expected, "{history:#?}");
     }
 
-    /// Asserts that a violation's order is valid, that its `refused` list holds exactly the
-    /// candidates to come next, sorted by return time, and that the object rejects all of them.
+    /// Asserts that a violation's order is valid, that it has every operation that returned before
+    /// the refused one, and that the object rejects the refused one after it.
     fn assert_violation_is_valid(&self, part: &Violation, operations: &[&Operation<I, O>]) {
         let number = |index| {
             part.operations
@@ -201,7 +208,7 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
                 .unwrap()
         };
         let order: Vec<usize> = part.order.iter().map(number).collect();
-        let mut refused: Vec<usize> = part.refused.iter().map(number).collect();
+        let refused = number(&part.refused[0]);
         let mut state = self.initial_state.clone();
         for (length, &next) in order.iter().enumerate() {
             assert!(
@@ -213,22 +220,15 @@ impl<I: Clone + Debug, O: Clone + Debug + PartialEq, S: Clone> ReferenceObject<I
                 "{order:?} of {operations:#?}"
             );
         }
-        assert!(
-            refused.is_sorted_by_key(|&number| operations[number].ret),
-            "{refused:?} of {operations:#?}"
-        );
-        let can_continue = refused
-            .iter()
-            .any(|&next| self.accepts(&mut state.clone(), operations[next]));
-        assert!(
-            !can_continue,
-            "{order:?} of {operations:#?} can be extended"
-        );
-        refused.sort_unstable();
+        let remaining = (0..operations.len()).filter(|number| !order.contains(number));
         assert_eq!(
-            refused,
-            next_candidates(operations, &order),
-            "candidates after {order:?} of {operations:#?}"
+            remaining.min_by_key(|&number| operations[number].ret),
+            Some(refused),
+            "first return after {order:?} of {operations:#?}"
+        );
+        assert!(
+            !self.accepts(&mut state, operations[refused]),
+            "{order:?} of {operations:#?} can be extended"
         );
     }
 
