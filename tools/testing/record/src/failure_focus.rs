@@ -112,21 +112,19 @@ pub(crate) fn is_in_pending_operation() -> bool {
 /// Returns the focus of a failure on the calling thread. `server` is the server that owns the
 /// thread, if there is one. A test's thread belongs to a server while it calls that server.
 ///
-/// In order of preference, the focus is the operation that made the history non-linearizable, the
-/// focus that the thread set, the thread's recent activity, or the thread's server.
+/// If the history is not linearizable, the focus is the operation that the checker blames, and
+/// there is none if it blames none. Otherwise, in order of preference, the focus is the one that
+/// the thread set, the thread's recent activity, or the thread's server.
 pub fn failure_focus(server: Option<usize>) -> Option<Focus> {
+    let refused = with_cluster_events(|events| Some(events.findings.first()?.refused.clone()));
+    if let Some(refused) = refused {
+        return refused.first().copied().map(Focus::Operation);
+    }
     let server = server.or(current_server());
-    first_nonlinearizable_operation()
-        .or(EXPLICIT_FOCUS.get())
+    EXPLICIT_FOCUS
+        .get()
         .or_else(|| recent_activity(server))
         .or(server.map(Focus::Server))
-}
-
-fn first_nonlinearizable_operation() -> Option<Focus> {
-    with_cluster_events(|events| {
-        let id = events.findings.first()?.refused.first()?;
-        Some(Focus::Operation(*id))
-    })
 }
 
 /// Returns the operation or command event that the calling thread recorded last. Returns `None` if

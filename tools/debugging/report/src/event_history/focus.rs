@@ -42,6 +42,7 @@ fn cite_command(servers: &ClusterEvents, focus: &CommandEvent) -> Vec<Citation> 
 pub(super) fn measure_wait(analysis: &Analysis<'_>) -> Option<Duration> {
     let since = match analysis.focus {
         _ if analysis.servers.stopped_at.is_some() => return None,
+        _ if !analysis.servers.findings.is_empty() => return None,
         Some(Focus::Mark(_)) => return None,
         Some(Focus::Operation(_)) => {
             let operation = analysis.focused_operation()?;

@@ -31,8 +31,9 @@ impl<'a> Trace<'a> {
     }
 
     /// Traces the oldest pending operation, if it is stuck and the failure has no other focus.
+    /// It is not the cause of a history that is not linearizable.
     pub(super) fn of_oldest_pending(analysis: &ServiceAnalysis<'_, 'a>) -> Option<Trace<'a>> {
-        if analysis.focus.is_some() {
+        if analysis.focus.is_some() || !analysis.servers.findings.is_empty() {
             return None;
         }
         let position = analysis.operations.iter().position(|operation| {

@@ -85,15 +85,15 @@ function assignOperationRows(lane) {
 }
 
 // Gives each operation in a non-linearizable part of the history one of these verdicts:
-// - "linearized": it is in the longest valid order, at `orderPosition`.
-// - "blamed": it is the first operation that cannot come next in that order.
-// - "rejected": it cannot come next either.
+// - "linearized": it is in the valid order, at `orderPosition`.
+// - "blamed": it is the first operation whose result contradicts the earlier ones.
 // - "unreached": the order ends before it.
+// If the checker ran out of time, it refused no operation, and none gets a verdict.
 // Also replaces the IDs in the counterexample's `order` with items.
 function annotateCounterexample(counterexample) {
   const toItems = (ids) => ids.map((id) => itemsById.operation.get(id)).filter(Boolean);
   for (const item of toItems(counterexample.part)) {
-    item.verdict = "unreached";
+    if (counterexample.refused.length) item.verdict = "unreached";
     item.counterexample = counterexample;
   }
   counterexample.order = toItems(counterexample.order);
@@ -105,9 +105,7 @@ function annotateCounterexample(counterexample) {
     item.orderPosition = index + 1;
     item.linearizationPoint = earliestTime;
   });
-  toItems(counterexample.refused).forEach((item, index) => {
-    item.verdict = index === 0 ? "blamed" : "rejected";
-  });
+  for (const item of toItems(counterexample.refused)) item.verdict = "blamed";
 }
 
 // Returns the counterexample to highlight: that of the selected operation, or else the first one.

@@ -124,12 +124,10 @@ function describeVerdict(item) {
       return item.kind === "failure"
         ? "✗ The test noticed the failure here."
         : "✗ The test failed on this.";
-    case "rejected":
-      return "This operation cannot come next in the order either.";
     case "unreached":
-      return "The longest valid order ends before this operation.";
+      return "The valid order ends before this operation.";
     case "linearized":
-      return `Number ${item.orderPosition} in the longest order that explains the results.`;
+      return `Number ${item.orderPosition} in an order that explains the earlier results.`;
     default:
       return undefined;
   }

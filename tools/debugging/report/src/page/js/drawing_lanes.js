@@ -248,8 +248,7 @@ function drawOperation(item, left, right, top) {
   context.globalAlpha = alpha;
   const isRead = /^(get|read)/.test(item.what);
   fillRect(isRead ? colors.read : colors.write, left, top + 1, width, height);
-  const isOutsideOrder =
-    isInCounterexample && (item.verdict === "unreached" || item.verdict === "rejected");
+  const isOutsideOrder = isInCounterexample && item.verdict === "unreached";
   if (width > 2 && (isOutsideOrder || item.pending)) {
     context.globalAlpha = 0.4 * alpha;
     fillRect(item.pending ? colors.hatch : colors.errorHatch, left, top + 1, width, height);
@@ -269,7 +268,7 @@ function drawOperation(item, left, right, top) {
   drawItemOutlines(item, left, top + 1, width, height);
 }
 
-// Connects the linearization points of the operations in the longest valid order.
+// Connects the linearization points of the operations in the valid order.
 function drawLinearizationOrder() {
   const order = activeCounterexample()?.order ?? [];
   const visible = order.filter((item) => overlapsView(item.linearizationPoint, item.end));
