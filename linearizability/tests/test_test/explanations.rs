@@ -90,7 +90,7 @@ fn the_only_corrupted_get_is_blamed() {
 
 #[test]
 fn a_wrong_get_after_a_long_history_is_blamed() {
-    let mut history = random_kv_history(0, 2, 200_000, 1);
+    let mut history = random_kv_history(0, 2, 500_000, 1);
     let wrong = history.iter().rposition(|op| op.input.op == KvOp::Get);
     let wrong = wrong.unwrap();
     history[wrong].output.value.push('?');
