@@ -241,21 +241,35 @@ impl Network {
         }
     }
 
-    /// Shuts the network down, removes its servers, and waits for its timer thread to exit.
+    /// Shuts the network down, drops its servers but keeps their counts, and ends its timer thread.
     ///
     /// Pending calls fail immediately, and later ones within 100 ms. (In Go, pending calls time out
     /// by themselves, within 7 s.)
     pub fn cleanup(&self) {
         let mut wiring = self.state.mu.lock();
         wiring.done = true;
-        let servers = std::mem::take(&mut wiring.servers);
+        let mut servers = Vec::new();
+        for server in wiring.servers.values_mut() {
+            let empty = Server::new();
+            empty.count.store(server.get_count(), Ordering::Relaxed);
+            servers.push(std::mem::replace(server, Arc::new(empty)));
+        }
         drop(wiring);
         self.state.timer.stop();
-        if let Some(thread) = self.timer_thread.lock().take() {
-            thread.join().expect("a panic ends the process");
+        let Some(timer) = self.timer_thread.lock().take() else {
+            return;
+        };
+        let is_on_timer = timer.thread().id() == std::thread::current().id();
+        let finish = move || {
+            timer.join().expect("a panic ends the process");
+            // A server's `Drop` may wait for the pending calls, which have failed by now.
+            drop(servers);
+        };
+        if is_on_timer {
+            pool::go("labrpc shuts a network down", finish);
+        } else {
+            finish();
         }
-        // A server's `Drop` may wait for the pending calls, which have failed by now.
-        drop(servers);
     }
 
     /// Makes the network reliable or unreliable. An unreliable network delays requests by 0 to 26

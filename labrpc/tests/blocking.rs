@@ -100,3 +100,49 @@ fn a_thread_is_not_idle_while_it_runs_a_closure() {
     let task = results.recv_timeout(TIMEOUT).expect("the closure runs");
     assert_eq!(task.as_deref(), Some("server s: Node.Ping handler"));
 }
+
+#[test]
+fn a_closure_may_drop_the_network() {
+    // With latency the closure runs on the timer thread, and otherwise on the handler's.
+    for latency in [Some(Duration::from_millis(1)), None] {
+        let net = Network::new();
+        if let Some(latency) = latency {
+            set_latency(&net, latency);
+        }
+        let (dropping, has_begun) = unbounded();
+        let (_release, release) = bounded(0);
+        let end = add_server(&net, "s", SlowToDrop { dropping, release });
+        net.long_delays(true);
+        let pending = net.make_end("disabled").go::<(), ()>("Node.Ping", &());
+
+        let (done, _results) = unbounded();
+        end.go_to("Node.Ping", &(), &done, move |_: Option<()>| drop(net));
+        has_begun
+            .recv_timeout(TIMEOUT)
+            .expect("the server is dropped");
+        assert_eq!(pending.recv_timeout(TIMEOUT), Ok(None));
+    }
+}
+
+#[test]
+fn a_network_keeps_its_counts_after_cleanup() {
+    let net = Network::new();
+    let end = add_server(&net, "s", ());
+    assert!(end.call("Node.Ping", &(), &mut ()));
+    for _ in 0..2 {
+        net.cleanup();
+        assert!(!end.call("Node.Ping", &(), &mut ()));
+        assert_eq!(net.get_count("s"), 1);
+        assert_eq!(net.get_sent_count("s"), 1);
+        assert_eq!(net.get_total_count(), 1);
+    }
+
+    // As in Go, the network can still be changed, but carries no calls.
+    net.reliable(false);
+    net.long_delays(true);
+    net.long_reordering(true);
+    net.enable("s", false);
+    net.delete_server("s");
+    assert!(!add_server(&net, "late", ()).call("Node.Ping", &(), &mut ()));
+    assert_eq!(net.get_count("late"), 0);
+}
