@@ -154,6 +154,7 @@ fn reset_does_not_wait_for_the_timers_thread() {
     let timer = Timer::new(0, SECOND, never());
     sleep(5 * SECOND);
     harness::pause_server(0, 10 * SECOND);
+    timer.stop();
     timer.reset(15 * SECOND);
     assert_eq!(start.elapsed().as_secs(), 5);
     assert_eq!(next_tick(&timer.c, start), Some(20));
