@@ -44,22 +44,30 @@ back_up() {
   cp -p "$1" "$backup/$1"
 }
 
+# Merges the three versions of a file into $work/merged, and fails if git cannot. Apple's diff3
+# is no substitute, because it loses lines.
+merge_versions() {
+  [ -f "$old/$1" ] && LC_ALL=C tr -d '\r' <"$1" >"$work/yours" || return 1
+  git -C "$work" merge-file -p -L yours -L original -L new yours "old/$1" "new/$1" \
+    >"$work/merged" 2>/dev/null && return
+  # The exit code alone does not tell conflicts from a git that is missing or broken.
+  grep -q '^<<<<<<< yours' "$work/merged" && conflicts="$conflicts $1"
+}
+
 # Handles a file that the student and the new handout have both changed.
 merge_file() {
   back_up "$1"
-  if [ -f "$old/$1" ] && [ "$1" != Cargo.lock ]; then
-    tr -d '\r' <"$1" >"$work/yours"
-    status=0
-    diff3 -m -E -L yours -L original -L new "$work/yours" "$old/$1" "$new/$1" >"$work/merged" ||
-      status=$?
-    if [ $status -le 1 ]; then
-      replace_file "$work/merged" "$1"
-      if [ $status = 0 ]; then echo "merged your changes: $1"; else conflicts="$conflicts $1"; fi
-      return
-    fi
+  if [ "$1" = Cargo.lock ]; then
+    replace_file "$new/$1" "$1"
+    echo "replaced: $1"
+  elif merge_versions "$1"; then
+    replace_file "$work/merged" "$1"
+    is_listed "$1" "$conflicts" || echo "merged your changes: $1"
+  else
+    replace_file "$new/$1" "$1"
+    echo "not merged: $1 is the new version, and yours is $backup/$1"
+    command -v git >/dev/null || echo "  Merging needs git, which is not installed."
   fi
-  replace_file "$new/$1" "$1"
-  echo "replaced: $1"
 }
 
 update_file() {
