@@ -4,6 +4,16 @@ SHELL = bash
 BUILD_DIR = $(or $(CARGO_TARGET_DIR),target)
 .PHONY: help lab2 lab2a lab2b lab2c lab3 lab3a lab3b test debug handin update
 
+# Stop if one of our variables is in the wrong case. In the environment, a name without an
+# underscore, such as `port`, may belong to another program.
+VARIABLES = LAB TEST HANDOUT LAB_RUNS LAB_JOBS RUST_LOG RUST_BACKTRACE CARGO_TARGET_DIR
+COMMAND_LINE_NAMES := $(foreach name,$(.VARIABLES), \
+  $(if $(filter command,$(origin $(name))),$(name)))
+COMPOUND_NAMES := $(foreach name,$(.VARIABLES),$(if $(findstring _,$(name)),$(name)))
+WRONG_CASE := $(shell printf '%s\n' $(patsubst %,'%',$(COMMAND_LINE_NAMES) $(COMPOUND_NAMES)) | \
+  grep -ix $(VARIABLES:%=-e %) | grep '[[:lower:]]' | sort -u)
+$(if $(WRONG_CASE),$(error write $(shell echo $(WRONG_CASE) | tr a-z A-Z) instead of $(WRONG_CASE)))
+
 # Make cargo notice a changed file that has an old date. See raft/build.rs.
 REFRESH = "$(BUILD_DIR)/source-hashes/refresh"
 ifeq ($(shell [ ! -x $(REFRESH) ] || $(REFRESH) before-build; echo $$?),1)
