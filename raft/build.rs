@@ -8,6 +8,8 @@
 //! - As the build script, so that the record always describes what was compiled.
 //! - With `before-build`, from `make`. Cargo then builds the right code.
 //! - With `after-build`, from the tests that `cargo test` starts. By then it can only fail.
+//!
+//! The records are in the build folder, so they also cover two workspaces that share that folder.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -17,7 +19,10 @@ use std::process::{self, ExitCode};
 use std::time::SystemTime;
 use std::{env, io};
 
-const PACKAGES: [&str; 5] = ["labgob", "labrpc", "linearizability", "raft", "kvraft"];
+/// The folders that have a record. Only the full handout has `tools`.
+const FOLDERS: &str = "labgob labrpc linearizability raft kvraft tools";
+/// The folder with the records, inside the build folder.
+const RECORDS_DIR: &str = "source-hashes";
 
 /// Exits with 1 if the build is old, or a file's date cannot be changed.
 pub fn main() -> io::Result<ExitCode> {
@@ -26,21 +31,23 @@ pub fn main() -> io::Result<ExitCode> {
         // Cargo runs build scripts and tests in their package's folder.
         env::set_current_dir("..")?;
     }
-    let build_dir = ["CARGO_TARGET_DIR", "CARGO_BUILD_TARGET_DIR"]
-        .into_iter()
-        .find_map(|name| env::var_os(name).filter(|dir| !dir.is_empty()));
-    let records = PathBuf::from(build_dir.unwrap_or("target".into())).join("source-hashes");
     if mode.is_none() {
         println!("cargo::rerun-if-changed=src");
-        if let Err(error) = run_as_build_script(&records) {
+        if let Err(error) = run_as_build_script() {
             println!("cargo::warning=cannot record which sources were built: {error}");
         }
         return Ok(ExitCode::SUCCESS);
     }
 
+    // This is one of the copies that the build script has left in the build folder.
+    let program = env::current_exe()?;
+    let mut candidates = program.ancestors().map(|dir| dir.join(RECORDS_DIR));
+    let Some(records) = candidates.find(|dir| dir.is_dir()) else {
+        return Ok(ExitCode::SUCCESS);
+    };
     let mut overlooked = Vec::new();
-    for package in PACKAGES {
-        let sources = Sources::read(package, &records);
+    for folder in FOLDERS.split(' ') {
+        let sources = Sources::read(folder, &records);
         sources.update()?;
         overlooked.extend(sources.overlooked);
     }
@@ -55,28 +62,34 @@ pub fn main() -> io::Result<ExitCode> {
     Ok(ExitCode::FAILURE)
 }
 
-fn run_as_build_script(records: &Path) -> io::Result<()> {
+fn run_as_build_script() -> io::Result<()> {
+    // However the build folder was chosen, this script is under its `PROFILE/build`.
+    let script = env::current_exe()?;
+    let mut parents = script.ancestors().skip_while(|dir| !dir.ends_with("build"));
+    let build_dir = parents.nth(2).ok_or(io::ErrorKind::NotFound)?;
+    let records = build_dir.join(RECORDS_DIR);
+
     // `cargo test` passes this variable to the tests.
     let out_dir = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
     let program = out_dir.join(format!("refresh{}", env::consts::EXE_SUFFIX));
     println!("cargo::rustc-env=SOURCE_CHECKER={}", program.display());
-    fs::create_dir_all(records)?;
+    fs::create_dir_all(&records)?;
     for copy in [program, records.join("refresh")] {
-        replace_file(&copy, |new| fs::copy(env::current_exe()?, new).map(drop))?;
+        replace_file(&copy, |new| fs::copy(&script, new).map(drop))?;
     }
 
     let built_package = env::var("CARGO_PKG_NAME").unwrap_or_default();
-    for package in PACKAGES {
-        let sources = Sources::read(package, records);
+    for folder in FOLDERS.split(' ') {
+        let sources = Sources::read(folder, &records);
         // It is too late to make cargo rebuild another package, so the tests must report that one.
-        if package == built_package || sources.overlooked.is_empty() {
+        if folder == built_package || sources.overlooked.is_empty() {
             sources.update()?;
         }
     }
     Ok(())
 }
 
-/// A package's source files, compared with its record.
+/// A folder's source files, compared with its record.
 struct Sources {
     record: PathBuf,
     /// The hash of each file, by path. A deleted file stays, because it may come back.
@@ -86,8 +99,8 @@ struct Sources {
 }
 
 impl Sources {
-    fn read(package: &str, records: &Path) -> Sources {
-        let record = records.join(package);
+    fn read(folder: &str, records: &Path) -> Sources {
+        let record = records.join(folder);
         let record_time = modification_time(&record);
         let mut hashes = BTreeMap::new();
         for line in fs::read_to_string(&record).unwrap_or_default().lines() {
@@ -97,9 +110,12 @@ impl Sources {
         }
 
         let mut overlooked = Vec::new();
-        let mut pending = vec![format!("{package}/src"), format!("{package}/tests")];
+        let mut pending = vec![folder.to_string()];
         while let Some(path) = pending.pop() {
-            if let Ok(entries) = fs::read_dir(&path) {
+            // Cargo marks its build folders with this file.
+            if let Ok(entries) = fs::read_dir(&path)
+                && !Path::new(&path).join("CACHEDIR.TAG").exists()
+            {
                 for entry in entries.flatten() {
                     pending.push(format!("{path}/{}", entry.file_name().to_string_lossy()));
                 }
