@@ -96,13 +96,16 @@ GIVEN_DIR = $(BUILD_DIR)/given
 
 # `cargo build` lists the source files that it has compiled in a file whose name ends with `.d`.
 # If a provided file has changed, the submission is compiled with the original, as in the grader.
+# Only files that differ are copied, so that cargo can reuse its last check.
 handin: PACKAGE = $(if $(IS_LAB_2),raft,kvraft)
 handin:
 	$(if $(filter 2 2a 2b 2c 3 3a 3b,$(PART)),,$(error \
 	  LAB=$(LAB): this handout has tests only for 2, 2A, 2B, 2C, 3, 3A and 3B))
 	$(BUILD_TESTS)
-	@CARGO_BUILD_DEP_INFO_BASEDIR=. cargo build -q -p $(PACKAGE) --target-dir "$(BUILD_DIR)"
-	@others=$$(tr ' ' '\n' <"$(BUILD_DIR)/debug/lib$(PACKAGE).d" | grep -E '^(kv)?raft/' | \
+	@built=$$(CARGO_BUILD_DEP_INFO_BASEDIR=. \
+	  cargo build -p $(PACKAGE) --message-format=json-render-diagnostics) || exit; \
+	list=$$(sed -n 's|.*"\([^"]*/lib$(PACKAGE)\)\.rlib".*|\1.d|p' <<<"$$built"); \
+	others=$$(tr ' ' '\n' <"$$list" | grep -E '^(kv)?raft/' | \
 	  grep -vE '/src$$|/build\.rs$$' | grep -vxF "$$(tar -tzf $(GIVEN_ARCHIVE))"); \
 	if [ -n "$$others" ]; then { \
 	  echo "make handin: a submission has only $(notdir $(SUBMITTED)), but needs:"; \
@@ -111,7 +114,8 @@ handin:
 	  echo 'help: lib.rs is not submitted, so move a module from there to raft.rs or common.rs,'; \
 	  echo '  as `pub mod NAME { ... }`. Call it `crate::raft::NAME` or `crate::common::NAME`.'; \
 	} >&2; exit 1; fi
-	@mkdir -p "$(GIVEN_DIR)" && tar -xmzf $(GIVEN_ARCHIVE) -C "$(GIVEN_DIR)"
+	@cmp -s $(GIVEN_ARCHIVE) "$(GIVEN_DIR)/$(GIVEN_ARCHIVE)" || { mkdir -p "$(GIVEN_DIR)" && \
+	  tar -xmzf $(GIVEN_ARCHIVE) -C "$(GIVEN_DIR)" && cp $(GIVEN_ARCHIVE) "$(GIVEN_DIR)"; }
 	@changed=$$(tar -tzf $(GIVEN_ARCHIVE) | grep -vxF $(addprefix -e ,$(STUDENT_FILES) Cargo.lock) | \
 	  while read -r file; do \
 	    diff --strip-trailing-cr "$$file" "$(GIVEN_DIR)/$$file" &>/dev/null || echo "$$file"; \
@@ -119,9 +123,11 @@ handin:
 	[ -z "$$changed" ] || { \
 	  echo "warning: you changed these files, but the grader uses the originals:"; \
 	  printf '  %s\n' $$changed; \
-	  for file in $(SUBMITTED); do cp $$file "$(GIVEN_DIR)/$$file" || exit; done; \
-	  (cd "$(GIVEN_DIR)" && \
-	    CARGO_TARGET_DIR=target cargo check -q -p $(PACKAGE) --test test_test) || { \
+	  for file in $(SUBMITTED); do \
+	    cmp -s $$file "$(GIVEN_DIR)/$$file" || cp $$file "$(GIVEN_DIR)/$$file" || exit; \
+	  done; \
+	  (cd "$(GIVEN_DIR)" && export CARGO_TARGET_DIR=target CARGO_BUILD_BUILD_DIR=target && \
+	    cargo check -p $(PACKAGE) --test test_test) || { \
 	    echo "make handin: your submission does not compile with the originals, in $(GIVEN_DIR)"; \
 	    echo "help: move your additions into $(notdir $(SUBMITTED)), and use no other crates"; \
 	    exit 1; }; \

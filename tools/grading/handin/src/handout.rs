@@ -4,14 +4,17 @@
 //! changes that a student made. `make lab3.tar` stores them in an archive inside the handout. A
 //! clone of the repository has no such archive, because git tracks the changes there.
 
+use crate::atomic_write::write_atomically;
 use crate::solution::Solution;
 use anyhow::{Context, Result};
 use flate2::read::GzDecoder;
 use lab::{PRISTINE_ARCHIVE_PATH, STUDENT_FILES, StudentFile};
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use tar::Archive;
+use walkdir::WalkDir;
 
 /// Opens the workspace's archive of pristine files, or returns `None` if it has none.
 fn open_archive(workspace: &Path) -> Result<Option<Archive<GzDecoder<File>>>> {
@@ -35,6 +38,36 @@ pub fn unpack_pristine_files(workspace: &Path, destination: &Path) -> Result<boo
         .unpack(destination)
         .with_context(|| format!("cannot unpack {PRISTINE_ARCHIVE_PATH}"))?;
     Ok(true)
+}
+
+/// Makes `destination` a copy of the pristine handout with `solution` in it. Files that are already
+/// right keep their dates, so that cargo can reuse its last build of the copy.
+pub fn update_pristine_copy(
+    workspace: &Path,
+    solution: &Solution,
+    destination: &Path,
+) -> Result<()> {
+    let mut files = BTreeMap::from_iter(read_pristine_files(workspace)?);
+    for (path, text) in solution.sources() {
+        files.insert(path.into(), text.into_bytes());
+    }
+    let entries = WalkDir::new(destination).contents_first(true);
+    for entry in entries.into_iter().flatten() {
+        let path = entry.path();
+        if entry.file_type().is_dir() {
+            // This removes only an empty folder, which cargo could take for a broken package.
+            let _ = fs::remove_dir(path);
+        } else if !files.contains_key(path.strip_prefix(destination)?) {
+            fs::remove_file(path).with_context(|| format!("cannot remove {}", path.display()))?;
+        }
+    }
+    for (path, contents) in files {
+        let path = destination.join(path);
+        if !fs::read(&path).is_ok_and(|current| current == contents) {
+            write_atomically(&path, contents)?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns the path and the contents of each pristine file. The list is empty if the workspace has
@@ -90,4 +123,58 @@ fn eq_ignoring_line_endings(a: &[u8], b: &[u8]) -> bool {
     let a = a.iter().filter(is_significant);
     let b = b.iter().filter(is_significant);
     a.eq(b)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tar_writer::TarWriter;
+    use flate2::{Compression, write::GzEncoder};
+    use lab::Lab;
+    use std::io::Write;
+    use std::time::UNIX_EPOCH;
+
+    fn write_pristine_archive(workspace: &Path, files: &[(&str, &str)]) {
+        let mut archive = TarWriter::new();
+        for (path, text) in files {
+            archive
+                .add_file(Path::new(path), text.as_bytes(), 0)
+                .unwrap();
+        }
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        encoder.write_all(&archive.finish().unwrap()).unwrap();
+        let path = workspace.join(PRISTINE_ARCHIVE_PATH);
+        write_atomically(&path, encoder.finish().unwrap()).unwrap();
+    }
+
+    #[test]
+    fn updating_the_pristine_copy_writes_only_what_differs() {
+        let folder = tempfile::tempdir().unwrap();
+        let workspace = folder.path();
+        let copy = workspace.join("copy");
+        let raft = &Lab::Two.files()[0];
+        let solution = Solution {
+            lab: Lab::Two,
+            files: vec![(raft, "// mine\n".to_string())],
+        };
+        let mut files = vec![(raft.path, "// starter\n"), ("same", ""), ("fixed", "old")];
+        files.push(("tools/removed/Cargo.toml", ""));
+        write_pristine_archive(workspace, &files);
+        update_pristine_copy(workspace, &solution, &copy).unwrap();
+        for (path, _) in &files {
+            let file = File::options().write(true).open(copy.join(path)).unwrap();
+            file.set_modified(UNIX_EPOCH).unwrap();
+        }
+
+        files.truncate(2);
+        files.push(("fixed", "new"));
+        write_pristine_archive(workspace, &files);
+        update_pristine_copy(workspace, &solution, &copy).unwrap();
+        let date = |path| copy.join(path).metadata().unwrap().modified().unwrap();
+        assert_eq!(date(raft.path), UNIX_EPOCH);
+        assert_eq!(date("same"), UNIX_EPOCH);
+        assert_ne!(date("fixed"), UNIX_EPOCH);
+        assert_eq!(fs::read(copy.join(raft.path)).unwrap(), b"// mine\n");
+        assert!(!copy.join("tools/removed").exists());
+    }
 }

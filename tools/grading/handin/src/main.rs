@@ -22,13 +22,14 @@ use handin::tar_writer::TarWriter;
 use handin::{Solution, handout, provided_raft, write_atomically};
 use lab::{Lab, LabPart, StudentFile};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::time::SystemTime;
 
-/// The directory for a clean copy of the handout, inside the build folder. If the student has
-/// modified any handout file that is not submitted, the student's files are compiled in this copy.
-const PRISTINE_BUILD_DIR: &str = "handin";
+/// The directory for work that later runs can reuse, inside the build folder. It has the last count
+/// of threads, and a clean copy of the handout. If the student has modified any handout file that
+/// is not submitted, the student's files are compiled in this copy.
+const CACHE_DIR: &str = "handin";
 
 /// The path of the workspace root, which is the current directory. It is empty so that the paths in
 /// messages stay relative.
@@ -128,7 +129,7 @@ fn pack_submission(lab_variable: &str) -> Result<()> {
     if !has_provided_raft && part.lab() == Lab::Three {
         suggest_lab2_if_only_raft_is_written(&starter_files);
     }
-    thread_warning::warn_if_many_threads(quiet_cargo()?, part);
+    thread_warning::warn_if_many_threads(&std::env::current_dir()?, &cache_dir()?, part);
     let lab_argument = match selected_part {
         Some(part) => format!(" LAB={part}"),
         None => String::new(),
@@ -246,7 +247,7 @@ fn check_compiles(solution: &Solution) -> Result<()> {
     Ok(())
 }
 
-/// Compiles the solution in a fresh copy of the handout, because the student has changed the
+/// Compiles the solution in a clean copy of the handout, because the student has changed the
 /// handout files listed in `modified`.
 fn check_compiles_in_pristine_copy(solution: &Solution, modified: &[String]) -> Result<()> {
     println!(
@@ -254,19 +255,15 @@ fn check_compiles_in_pristine_copy(solution: &Solution, modified: &[String]) -> 
         modified.join(", ")
     );
     println!("Compiling your files with the original versions ...");
-    let build_dir = lab::build_dir(&std::env::current_dir()?).join(PRISTINE_BUILD_DIR);
+    let build_dir = cache_dir()?;
     let workspace = build_dir.join("lab");
-    if workspace.exists() {
-        fs::remove_dir_all(&workspace)
-            .with_context(|| format!("cannot remove {}", workspace.display()))?;
-    }
-    handout::unpack_pristine_files(Path::new(WORKSPACE_ROOT), &workspace)?;
-    solution.write_to(&workspace)?;
+    handout::update_pristine_copy(Path::new(WORKSPACE_ROOT), solution, &workspace)?;
 
     let mut check = compile_command("check", solution.lab)?;
     check
         .current_dir(&workspace)
-        .env("CARGO_TARGET_DIR", build_dir.join("target"));
+        .env("CARGO_TARGET_DIR", build_dir.join("target"))
+        .env("CARGO_BUILD_BUILD_DIR", build_dir.join("target"));
     if compile(&mut check)? {
         return Ok(());
     }
@@ -298,6 +295,10 @@ fn compile(command: &mut Command) -> Result<bool> {
     let messages = [output.stdout, output.stderr].concat();
     eprint!("{}", String::from_utf8_lossy(&messages));
     Ok(output.status.success())
+}
+
+fn cache_dir() -> Result<PathBuf> {
+    Ok(lab::build_dir(&std::env::current_dir()?).join(CACHE_DIR))
 }
 
 fn quiet_cargo() -> Result<Command> {

@@ -1,7 +1,10 @@
 //! Warns students whose solution uses very many threads. The warning does not affect their score.
 
-use lab::{LabPart, ThreadStats};
-use std::process::{Command, Stdio};
+use handin::write_atomically;
+use lab::{CargoMessages, LabPart, ThreadStats};
+use std::fs;
+use std::path::Path;
+use std::process::Stdio;
 
 /// The default thread count above which `make handin` prints a warning. The `PROCESSES` variable
 /// overrides it.
@@ -20,11 +23,11 @@ const HANDLER_THREAD_ADVICE: &str = "\
     returned leaves one more handler behind each time.";
 
 /// Simulates the most thread-intensive test of `part`, and prints a warning if it uses too many
-/// threads. `cargo` is a cargo command without arguments.
+/// threads. The count is kept in `cache_dir`.
 ///
 /// It does not matter whether the test passes, because the solution may be incomplete. Prints
 /// nothing on a system that cannot simulate.
-pub(crate) fn warn_if_many_threads(cargo: Command, part: LabPart) {
+pub(crate) fn warn_if_many_threads(workspace: &Path, cache_dir: &Path, part: LabPart) {
     if cfg!(windows) {
         return;
     }
@@ -33,7 +36,7 @@ pub(crate) fn warn_if_many_threads(cargo: Command, part: LabPart) {
         .and_then(|value| value.parse().ok())
         .unwrap_or(DEFAULT_THREAD_WARNING_THRESHOLD);
     let test = most_thread_intensive_test(part);
-    let Some(stats) = measure_threads(cargo, part, test) else {
+    let Some(stats) = measure_threads(workspace, cache_dir, part, test) else {
         return;
     };
     if stats.peak <= threshold {
@@ -63,17 +66,41 @@ fn most_thread_intensive_test(part: LabPart) -> &'static str {
     }
 }
 
-/// Simulates one test and returns its thread statistics, or `None` if it could not be run.
-fn measure_threads(mut cargo: Command, part: LabPart, test: &str) -> Option<ThreadStats> {
-    let output = cargo
-        .args(["test", "--package", part.lab().package()])
-        .args(["--test", "test_test", "--", "--exact", test])
-        .env("LAB_SIM", "1")
-        .env("LAB_SEED", "1")
-        .env("LAB_PEAK_THREADS", "1")
-        .env("LAB_PICTURE", "0")
-        .stdin(Stdio::null())
-        .output()
-        .ok()?;
-    ThreadStats::from_test_output(&String::from_utf8_lossy(&output.stdout))
+/// Returns the thread statistics of one test, or `None` if it could not be run. The test is
+/// simulated once for each build of its program, because the simulation is deterministic.
+fn measure_threads(
+    workspace: &Path,
+    cache_dir: &Path,
+    part: LabPart,
+    test: &str,
+) -> Option<ThreadStats> {
+    let run_cargo_test = |arguments: &[&str]| {
+        let output = lab::quiet_cargo(workspace)
+            .args(["test", "--package", part.lab().package()])
+            .args(["--test", "test_test"])
+            .args(arguments)
+            .env("LAB_SIM", "1")
+            .env("LAB_SEED", "1")
+            .env("LAB_PEAK_THREADS", "1")
+            .env("LAB_PICTURE", "0")
+            .stdin(Stdio::null())
+            .output()
+            .ok()?;
+        Some(String::from_utf8_lossy(&output.stdout).into_owned())
+    };
+    let messages = run_cargo_test(&["--no-run", "--message-format=json"])?;
+    let program = CargoMessages::parse(&messages).executable_path("test_test")?;
+    let built_at = program.metadata().ok()?.modified().ok()?;
+    let build_line = format!("{} {built_at:?}\n", program.display());
+
+    let cache_file = cache_dir.join(test);
+    let cached = fs::read_to_string(&cache_file).unwrap_or_default();
+    if let Some(stats) = cached.strip_prefix(&build_line) {
+        return ThreadStats::from_test_output(stats);
+    }
+    println!("Counting your solution's threads ...");
+    let stats = ThreadStats::from_test_output(&run_cargo_test(&["--", "--exact", test])?)?;
+    // If this fails, the next run merely has to count again.
+    let _ = write_atomically(&cache_file, format!("{build_line}{stats}\n"));
+    Some(stats)
 }
