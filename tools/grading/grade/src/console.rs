@@ -1,9 +1,12 @@
 //! Unbuffered output that never panics, even if the reader is gone or the disk is full.
 
 use anyhow::{Result, bail};
-use std::io::{Write, stderr, stdout};
+use std::io::{IsTerminal, Write, stderr, stdout};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
+use std::time::{Duration, Instant};
 
 /// The first error while writing to stdout.
 static STDOUT_ERROR: OnceLock<String> = OnceLock::new();
@@ -13,6 +16,9 @@ const FEEDBACK_WIDTH_COLUMNS: usize = 88;
 
 /// The length of the unfinished line on stdout.
 static COLUMN: AtomicUsize = AtomicUsize::new(0);
+
+/// How often the elapsed time is redrawn.
+const REDRAW_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Wraps the grader's own text, so that it fits Autolab's page.
 pub fn wrap(text: &str) -> String {
@@ -39,6 +45,35 @@ pub fn print_text(text: &str) {
     if let Err(error) = result.and_then(|()| stdout.flush()) {
         STDOUT_ERROR.get_or_init(|| error.to_string());
     }
+}
+
+/// Runs `task`, which must print nothing. On a terminal, the seconds that it has taken so far are
+/// shown at the end of the unfinished line.
+pub fn with_elapsed_time<T>(task: impl FnOnce() -> T) -> T {
+    if !stdout().is_terminal() || !stderr().is_terminal() {
+        return task();
+    }
+    let started = Instant::now();
+    let (task_is_running, task_has_ended) = mpsc::channel::<()>();
+    let show_elapsed_time = move || {
+        let mut text = String::new();
+        while task_has_ended.recv_timeout(REDRAW_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            text = format!("{} s", started.elapsed().as_secs());
+            draw_after_cursor(&text);
+        }
+        draw_after_cursor(&" ".repeat(text.len()));
+    };
+    thread::scope(|scope| {
+        // Progress is optional, so a lack of threads is not a problem.
+        let _ = thread::Builder::new().spawn_scoped(scope, show_elapsed_time);
+        let _task_is_running = task_is_running;
+        task()
+    })
+}
+
+/// Writes ASCII `text` to the terminal, and moves the cursor back with backspaces.
+fn draw_after_cursor(text: &str) {
+    let _ = write!(stderr(), "{text}{}", "\x08".repeat(text.len()));
 }
 
 /// Prints `line` to stderr, on a line of its own even if stdout goes to the same place.

@@ -6,7 +6,7 @@ use crate::starter::{STARTER_DIR, read_starter};
 use crate::workspace;
 use anyhow::{Context, Result, ensure};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 /// Fails if the hidden tests that `options` select do not compile with the starter code, which has
 /// the interface that all submissions share. It works in the empty folder `scratch_dir`.
@@ -21,10 +21,13 @@ pub fn check_hidden_tests_compile(options: &Options, scratch_dir: &Path) -> Resu
         .with_context(|| format!("the workspace lacks {STARTER_DIR} (check --workspace)"))?
         .write_to(scratch_dir)?;
     let hidden_dir = hidden.install(part, GRADED_TEST_TARGET, scratch_dir)?;
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+    let mut cargo = lab::quiet_cargo(&std::path::absolute(&options.workspace)?);
     cargo
-        .args(["check", "--quiet", "--package", part.lab().package()])
-        .args(["--test", GRADED_TEST_TARGET, "--target-dir", "target"])
+        .args(["check", "--package", part.lab().package()])
+        .args(["--test", GRADED_TEST_TARGET])
+        .env("CARGO_TARGET_DIR", "target")
+        .env("CARGO_BUILD_BUILD_DIR", "target")
+        .env("CARGO_TERM_COLOR", "never")
         .env("RUSTFLAGS", "--cap-lints=allow")
         .current_dir(scratch_dir)
         .stdin(Stdio::null());
@@ -34,7 +37,7 @@ pub fn check_hidden_tests_compile(options: &Options, scratch_dir: &Path) -> Resu
         if output.status.success() {
             return Ok(());
         }
-        let errors = String::from_utf8_lossy(&output.stderr);
+        let errors = String::from_utf8_lossy(&output.stdout);
         all_errors += &errors;
         ensure!(
             hidden.leave_out_rejected_file(part, &hidden_dir, &errors)?,

@@ -1,6 +1,6 @@
 //! Runs a binary that was built from the submission, one test at a time, in the sandbox.
 
-use crate::console::print_line;
+use crate::console::{print_line, with_elapsed_time};
 use crate::hunt_stage::TrialChecks;
 use crate::machine_failure::{self, LowSystemLimits, is_crash};
 use crate::options::{Clock, Options};
@@ -94,7 +94,9 @@ impl TestRunner<'_> {
                 ..SimulatedRun::default()
             });
             let leak_policy = LeakPolicy::for_test(function, false);
-            let finished = self.run_sandboxed(function, timeout, simulation, leak_policy);
+            let finished = with_elapsed_time(|| {
+                self.run_sandboxed(function, timeout, simulation, leak_policy)
+            });
             reaper::kill_descendants();
             finished
         };

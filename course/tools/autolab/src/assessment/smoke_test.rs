@@ -54,9 +54,9 @@ pub fn grade_one_test(options: &Options) -> Result<()> {
 }
 
 fn run_grader(options: &Options) -> Result<Output> {
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or("cargo".into()));
+    let mut command = lab::quiet_cargo(Path::new("."));
     command
-        .args(["run", "--quiet", "--package=grade", "--bin=grade", "--"])
+        .args(["run", "--package=grade", "--bin=grade", "--"])
         .args(["handin", SOLUTION_DIR, "--cache=target/grade-cache"])
         .args(["--part=2A", "--tests=initial", "--no-sandbox"])
         .current_dir(&options.grading.workspace);

@@ -119,7 +119,7 @@ impl<'a> Builder<'a> {
         let reusable_build = if is_cache_hit {
             None
         } else {
-            self.build_in_original_workspace()
+            self.build_in_original_workspace(timeout)
         };
         let mut status = self.run_lab_build(reusable_build.as_deref(), timeout)?;
         if reusable_build.is_some() && matches!(status, BuildStatus::Failed { .. }) {
@@ -174,7 +174,7 @@ impl<'a> Builder<'a> {
             command.env("GRADE_REUSABLE_BUILD", build_dir);
             command.env("GRADE_CURRENT_ARTIFACTS", self.current_artifacts_file());
         }
-        run_build(command, timeout, None)
+        run_build(command, timeout, None, self.options.is_started_by_hand())
     }
 
     /// Builds the lab's own crates in the original workspace and returns that build's directory.
@@ -186,7 +186,7 @@ impl<'a> Builder<'a> {
     /// current ones.
     ///
     /// Returns `None` if the workspace was never built, differs from the handout or fails to build.
-    fn build_in_original_workspace(&self) -> Option<PathBuf> {
+    fn build_in_original_workspace(&self, timeout: Duration) -> Option<PathBuf> {
         let workspace = &self.options.workspace;
         let build_dir = query_build_dir(workspace).filter(|dir| dir.exists())?;
         let modified_files = handout::modified_files(workspace).ok()?;
@@ -195,11 +195,12 @@ impl<'a> Builder<'a> {
         }
         let mut cargo = unsandboxed_cargo(workspace);
         add_lab_build_args(&mut cargo);
-        let output = cargo.args(["--message-format", "json"]).output().ok()?;
-        if !output.status.success() {
+        cargo.args(["--message-format", "json"]);
+        let status = run_build(cargo, timeout, None, self.options.is_started_by_hand());
+        let Ok(BuildStatus::Success { stdout }) = status else {
             return None;
-        }
-        fs::write(self.current_artifacts_file(), &output.stdout).ok()?;
+        };
+        fs::write(self.current_artifacts_file(), stdout).ok()?;
         Some(build_dir)
     }
 

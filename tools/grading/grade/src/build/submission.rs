@@ -281,7 +281,8 @@ impl Builder<'_> {
         } else {
             build_limit.min(time_left)
         };
-        let status = run_build(command, timeout, Some(build_limit))?;
+        let shows_progress = self.options.is_started_by_hand();
+        let status = run_build(command, timeout, Some(build_limit), shows_progress)?;
         // The compiler evaluated the student's macros and constants, which may have left processes.
         reaper::kill_descendants();
         let failure = match status {

@@ -5,7 +5,7 @@ use anyhow::{Context, Result};
 use harness::StatusLine;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::fs::File;
-use std::io::{self, IsTerminal, Read, Seek};
+use std::io::{Read, Seek};
 use std::os::unix::fs::FileExt;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
@@ -42,11 +42,12 @@ pub enum BuildStatus {
 }
 
 /// Runs `command` in a new process group. Kills the group after `timeout`, or once its processes
-/// together have used `cpu_limit`.
+/// together have used `cpu_limit`. If `shows_progress` is set, cargo's latest line goes to stderr.
 pub fn run_build(
     mut command: Command,
     timeout: Duration,
     cpu_limit: Option<Duration>,
+    shows_progress: bool,
 ) -> Result<BuildStatus> {
     // The sandbox limits the size of these files.
     let stdout_file = tempfile::tempfile()?;
@@ -58,7 +59,7 @@ pub fn run_build(
         .process_group(0);
 
     let started = Instant::now();
-    let status_line = io::stderr().is_terminal().then(|| StatusLine::new(false));
+    let status_line = shows_progress.then(|| StatusLine::new(false));
     let mut child = command.spawn().context("cannot start cargo")?;
     let group = Pid::from_child(&child);
     let exit_status = loop {
@@ -133,11 +134,11 @@ mod tests {
     fn distinguishes_excess_cpu_time_from_excess_elapsed_time() {
         let cpu_limit = Duration::from_millis(200);
         let spinning = shell_command("sh -c 'while :; do :; done' & wait");
-        let status = run_build(spinning, Duration::from_secs(60), Some(cpu_limit));
+        let status = run_build(spinning, Duration::from_secs(60), Some(cpu_limit), false);
         assert!(matches!(status, Ok(BuildStatus::CpuLimitExceeded)));
 
         let sleeping = shell_command("sleep 600");
-        let status = run_build(sleeping, Duration::from_secs(1), Some(cpu_limit));
+        let status = run_build(sleeping, Duration::from_secs(1), Some(cpu_limit), false);
         let Ok(BuildStatus::TimedOut { cpu_time }) = status else {
             panic!("expected a timeout")
         };
@@ -155,7 +156,7 @@ mod tests {
     #[test]
     fn captures_output_larger_than_a_pipe_buffer() {
         let script = "head -c 300000 /dev/zero | tr '\\0' x; echo error >&2; exit 3";
-        let status = run_build(shell_command(script), Duration::from_secs(20), None);
+        let status = run_build(shell_command(script), Duration::from_secs(20), None, false);
         let Ok(BuildStatus::Failed { stdout, stderr }) = status else {
             panic!("expected a failed build")
         };
