@@ -8,8 +8,6 @@
 //! - As the build script, so that the record always describes what was compiled.
 //! - With `before-build`, from `make`. Cargo then builds the right code.
 //! - With `after-build`, from the tests that `cargo test` starts. By then it can only fail.
-//!
-//! The records are in the build folder, so they also cover two workspaces that share that folder.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -21,7 +19,7 @@ use std::{env, io};
 
 /// The folders that have a record. Only the full handout has `tools`.
 const FOLDERS: &str = "labgob labrpc linearizability raft kvraft tools";
-/// The folder with the records, inside the build folder.
+/// The records are inside the build folder, so they also cover two workspaces that share it.
 const RECORDS_DIR: &str = "source-hashes";
 
 /// Exits with 1 if the build is old, or a file's date cannot be changed.
@@ -68,7 +66,6 @@ fn run_as_build_script() -> io::Result<()> {
     let mut parents = script.ancestors().skip_while(|dir| !dir.ends_with("build"));
     let build_dir = parents.nth(2).ok_or(io::ErrorKind::NotFound)?;
     let records = build_dir.join(RECORDS_DIR);
-
     // `cargo test` passes this variable to the tests.
     let out_dir = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
     let program = out_dir.join(format!("refresh{}", env::consts::EXE_SUFFIX));

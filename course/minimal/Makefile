@@ -6,16 +6,15 @@ SHELL = bash
 # Stop if one of our variables is in the wrong case. In the environment, a name without an
 # underscore, such as `port`, may belong to another program.
 VARIABLES = LAB TEST HANDOUT LAB_RUNS LAB_JOBS RUST_LOG RUST_BACKTRACE CARGO_TARGET_DIR
-COMMAND_LINE_NAMES := $(foreach name,$(.VARIABLES), \
-  $(if $(filter command,$(origin $(name))),$(name)))
+ARGUMENT_NAMES := $(foreach name,$(.VARIABLES),$(if $(filter command,$(origin $(name))),$(name)))
 COMPOUND_NAMES := $(foreach name,$(.VARIABLES),$(if $(findstring _,$(name)),$(name)))
-WRONG_CASE := $(shell printf '%s\n' $(patsubst %,'%',$(COMMAND_LINE_NAMES) $(COMPOUND_NAMES)) | \
+WRONG_CASE := $(shell printf '%s\n' $(patsubst %,'%',$(ARGUMENT_NAMES) $(COMPOUND_NAMES)) | \
   grep -ix $(VARIABLES:%=-e %) | grep '[[:lower:]]' | sort -u)
 $(if $(WRONG_CASE),$(error write $(shell echo $(WRONG_CASE) | tr a-z A-Z) instead of $(WRONG_CASE)))
 
 # Cargo names its folder for finished files, and since Rust 1.91 the one for intermediate files.
 # Quotes stand for the spaces in them. $(shell) does not get the command line's variables.
-CARGO_VARIABLES = $(foreach name,$(filter CARGO_%,$(COMMAND_LINE_NAMES)),$(name)="$($(name))")
+CARGO_VARIABLES = $(foreach name,$(filter CARGO_%,$(ARGUMENT_NAMES)),$(name)="$($(name))")
 CARGO_DIRS := $(or $(shell $(CARGO_VARIABLES) cargo metadata --no-deps --format-version 1 \
   2>/dev/null | grep -oE '"(target|build)_directory":"[^"]*' | cut -d'"' -f4 | tr ' ' '"'),target)
 DECODE_DIR = $(subst $(CURDIR)/,,$(subst ", ,$(1)))
@@ -90,13 +89,12 @@ ARCHIVE = lab$(or $(IS_LAB_2),3)-handin.tar
 SERVICE_FILES = server.rs client.rs common.rs
 STUDENT_FILES = raft/src/raft.rs $(addprefix kvraft/src/,$(SERVICE_FILES))
 SUBMITTED = $(if $(IS_LAB_2),raft/src/raft.rs,$(STUDENT_FILES))
-# The handout's sources as they were handed out, and the folder in which to unpack them.
+# The handout's original sources, and their copy. Its files keep their dates, to avoid rebuilds.
 GIVEN_ARCHIVE = .given.tar.gz
 GIVEN_DIR = $(BUILD_DIR)/given
 
 # `cargo build` lists the source files that it has compiled in a file whose name ends with `.d`.
 # If a provided file has changed, the submission is compiled with the original, as in the grader.
-# Only files that differ are copied, so that cargo can reuse its last check.
 handin: PACKAGE = $(if $(IS_LAB_2),raft,kvraft)
 handin:
 	$(if $(filter 2 2a 2b 2c 3 3a 3b,$(PART)),,$(error \
@@ -124,8 +122,7 @@ handin:
 	  echo "warning: you changed these files, but the grader uses the originals:"; \
 	  printf '  %s\n' $$changed; \
 	  for file in $(SUBMITTED); do \
-	    cmp -s $$file "$(GIVEN_DIR)/$$file" || cp $$file "$(GIVEN_DIR)/$$file" || exit; \
-	  done; \
+	    cmp -s $$file "$(GIVEN_DIR)/$$file" || cp $$file "$(GIVEN_DIR)/$$file" || exit; done; \
 	  (cd "$(GIVEN_DIR)" && export CARGO_TARGET_DIR=target CARGO_BUILD_BUILD_DIR=target && \
 	    cargo check -p $(PACKAGE) --test test_test) || { \
 	    echo "make handin: your submission does not compile with the originals, in $(GIVEN_DIR)"; \

@@ -44,8 +44,7 @@ back_up() {
   cp -p "$1" "$backup/$1"
 }
 
-# Merges the three versions of a file into $work/merged, and fails if git cannot. Apple's diff3
-# is no substitute, because it loses lines.
+# Merges a file into $work/merged, or fails. This needs git, because Apple's diff3 loses lines.
 merge_versions() {
   [ -f "$old/$1" ] && LC_ALL=C tr -d '\r' <"$1" >"$work/yours" || return 1
   git -C "$work" merge-file -p -L yours -L original -L new yours "old/$1" "new/$1" \
