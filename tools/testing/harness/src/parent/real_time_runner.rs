@@ -311,7 +311,7 @@ impl RealTimeTests {
         let cargo = self.binary.as_ref().map(TestBinary::cargo_command);
         format!(
             "note: {name} failed while other tests were running.\n  \
-             A busy machine can cause a timeout, but not a wrong result. To run the test \
+             A busy machine can make correct code miss a time limit. To run the test \
              alone:\n    {}\n",
             report::real_time_command(cargo.as_deref(), name)
         )

@@ -17,7 +17,7 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 const MAX_LINE_BYTES: u64 = 1 << 16;
 
 const NOTE_ABOUT_LOAD: &str = "\
-note: the tests ran side by side. A busy machine can cause a timeout, but not a wrong result.
+note: the tests ran side by side, and a busy machine can make correct code miss a time limit.
   To run one test at a time, add LAB_JOBS=1 to the command.";
 
 fn main() -> io::Result<ExitCode> {
