@@ -15,7 +15,7 @@ const MAX_TESTS: u64 = 32;
 const THREADS_PER_TEST: u64 = 1000;
 
 /// The memory to allow for one test. In 3A, the logs grow for as long as the test runs.
-const MIB_PER_TEST: u64 = 192;
+const MIB_PER_TEST: u64 = 128;
 
 /// What a machine can spare for the tests. A limit is `None` if it is unknown.
 pub struct Capacity {
@@ -35,10 +35,10 @@ impl Capacity {
 
     /// Returns how much memory the tests may use together. On two cores, that is as much as one
     /// test may use alone. With more cores, correct code does more operations, so its logs are
-    /// longer. A quarter of the spare memory is left, because runaway code overshoots the budget.
+    /// longer. Half of the spare memory is left, because runaway code overshoots the budget.
     pub fn memory_budget_mib(&self) -> u64 {
         let by_cores = TEST_MEMORY_LIMIT_MIB * self.cores.max(2) / 2;
-        let by_memory = self.memory_mib.map_or(by_cores, |mib| mib * 3 / 4);
+        let by_memory = self.memory_mib.map_or(by_cores, |mib| mib / 2);
         by_cores.min(by_memory)
     }
 }

@@ -51,9 +51,9 @@ mod tests {
             (2, None, None, 16, 3072),
             (16, None, None, 32, 24_576),
             (2, Some(3500), Some(16_384), 3, 3072),
-            (8, Some(60_000), Some(1024), 4, 768),
+            (8, Some(60_000), Some(1024), 4, 512),
             (8, Some(100), None, 1, 12_288),
-            (2, None, Some(100), 1, 75),
+            (2, None, Some(100), 1, 50),
         ] {
             let capacity = Capacity {
                 cores,
