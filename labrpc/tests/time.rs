@@ -121,7 +121,7 @@ fn shutdown_message_ends_a_timer_and_stays() {
         let (kill, shutdown) = bounded(capacity);
         let timer = Timer::new(0, 1000 * SECOND, shutdown.clone());
         let sender = kill.clone();
-        labrpc::go("kill", move || sender.send(()).unwrap());
+        labrpc::go("kill", move || assert_eq!(sender.send(()), Ok(())));
         sleep(SECOND);
         assert!(is_closed(&timer.c));
         assert_eq!(shutdown.try_recv(), Ok(()));
