@@ -57,7 +57,7 @@ struct Cli {
 impl Cli {
     /// Hidden tests need the full handout's harness, with which the grader also runs them.
     fn opens_minimal_handout(&self) -> bool {
-        self.grading.minimal && self.grading.hidden_tests().is_none()
+        self.grading.is_minimal() && self.grading.hidden_tests().is_none()
     }
 }
 
@@ -145,7 +145,7 @@ fn open(cli: &Cli) -> Result<()> {
 /// Returns the settings that `make open` needs to open another submission in the same way.
 fn format_make_settings(cli: &Cli) -> String {
     let mut settings = String::new();
-    if cli.grading.minimal {
+    if cli.grading.is_minimal() {
         settings += " MINIMAL=1";
     }
     if cli.grading.no_sandbox {
@@ -184,7 +184,7 @@ fn report_violations(cli: &Cli, violations: impl IntoIterator<Item = Violation>)
         return Ok(());
     }
     ensure!(
-        cli.grading.minimal,
+        cli.grading.is_minimal(),
         "the submission breaks the rules{list}\n  \
          help: if the student had the minimal handout, add MINIMAL=1"
     );

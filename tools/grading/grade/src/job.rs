@@ -190,7 +190,7 @@ impl GradingJob {
         let in_source = solution.violations().next().map(|one| one.to_string());
         let in_build = binaries.excused_violation.as_ref();
         if let Some(violation) = in_source.or(in_build.map(Reason::single_line_text)) {
-            if !self.options.minimal {
+            if !self.options.is_minimal() {
                 self.ask_for_handout_and_exit(&violation);
             }
             self.request_review(&violation);

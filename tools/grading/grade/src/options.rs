@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use clap::builder::NonEmptyStringValueParser;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Parser, ValueEnum, value_parser};
-use lab::{GradedTest, LabPart};
+use lab::{COURSE_HANDOUT, GradedTest, Handout, LabPart};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::sync::OnceLock;
@@ -132,11 +132,11 @@ pub struct Options {
     #[arg(long)]
     pub(crate) require_failover: bool,
     /// Students had the minimal handout. Skip the final check, and only flag a submission for
-    /// review if it breaks the rules for submissions.
+    /// review if it breaks the rules for submissions. Default: COURSE_HANDOUT in the rubric.
     #[arg(long)]
-    pub minimal: bool,
+    minimal: bool,
     /// Students had the full handout, so code that breaks its rules for submissions earns nothing.
-    /// With neither this nor --minimal, such code gets no score.
+    /// If neither an option nor the rubric names the handout, such code gets no score.
     #[arg(long, conflicts_with = "minimal")]
     full_handout: bool,
     /// If a submission has several workspaces, grade the one in this folder first. Default: the one
@@ -225,6 +225,9 @@ pub struct Options {
     /// The stages for which `grade folder` needs no result: test functions, or [`HUNT_STAGE`].
     #[arg(long, hide = true, value_delimiter = ',')]
     skip: Vec<String>,
+    /// The handout that applies if no option names one.
+    #[arg(skip = COURSE_HANDOUT)]
+    pub course_handout: Handout,
     /// The part's regular and extra tests according to `rubric`, once they have been looked up.
     #[arg(skip)]
     rubric_tests: OnceLock<[&'static [GradedTest]; 2]>,
@@ -390,14 +393,31 @@ impl Options {
         self.hidden_feedback
     }
 
-    /// Returns whether the students are known to have had the full handout.
+    /// Returns the handout that the students had.
     ///
     /// Only an instructor's clone serves both handouts. A student's workspace is the full one, and
     /// an autograder gets `--minimal` when it is built. The minimal handout has no part 2D.
+    pub fn handout(&self) -> Handout {
+        if self.minimal {
+            return Handout::Minimal;
+        }
+        if self.full_handout || !self.workspace.join(MINIMAL_HANDOUT_DIR).exists() {
+            return Handout::Full;
+        }
+        match self.course_handout {
+            Handout::NotChosen if self.part == LabPart::Lab2D => Handout::Full,
+            handout => handout,
+        }
+    }
+
+    /// Returns whether the students are known to have had the full handout.
     pub fn is_full_handout(&self) -> bool {
-        let could_be_minimal =
-            self.workspace.join(MINIMAL_HANDOUT_DIR).exists() && self.part != LabPart::Lab2D;
-        self.full_handout || !(self.minimal || could_be_minimal)
+        self.handout() == Handout::Full
+    }
+
+    /// Returns whether the students are known to have had the minimal handout.
+    pub fn is_minimal(&self) -> bool {
+        self.handout() == Handout::Minimal
     }
 
     pub(crate) fn is_skipped(&self, stage: &str) -> bool {
@@ -416,7 +436,7 @@ impl Options {
         if self.require_failover {
             text += " --require-failover";
         }
-        if self.minimal {
+        if self.is_minimal() {
             text += " --minimal";
         }
         for (option, value) in [
@@ -647,12 +667,11 @@ impl Options {
         self.validate_time_budget()
     }
 
-    /// Fails if `--minimal` is combined with tests or checks that the minimal handout lacks.
+    /// Fails if the minimal handout is combined with tests or checks that it lacks.
     pub fn validate_minimal(&self) -> Result<()> {
         ensure!(
-            !self.minimal || self.part != LabPart::Lab2D,
-            "the minimal handout has no tests for 2D. Leave out MINIMAL=1 or --minimal, or assign \
-             3B instead."
+            !self.is_minimal() || self.part != LabPart::Lab2D,
+            "the minimal handout has no tests for 2D. Use the full handout, or assign 3B instead."
         );
         for (option, is_given) in [
             ("--require-failover", self.require_failover),
@@ -660,7 +679,7 @@ impl Options {
             ("--hunt", self.hunt.is_some()),
         ] {
             ensure!(
-                !(self.minimal && is_given),
+                !(self.is_minimal() && is_given),
                 "{option} needs the full handout. Students with the minimal one cannot run it."
             );
         }
@@ -795,7 +814,10 @@ impl Options {
 /// Parses options from a whitespace-separated command line.
 #[cfg(test)]
 pub fn parse_test_command_line(args: &str) -> Options {
-    Options::parse_from(std::iter::once("grade").chain(args.split_whitespace()))
+    Options {
+        course_handout: Handout::NotChosen,
+        ..Options::parse_from(std::iter::once("grade").chain(args.split_whitespace()))
+    }
 }
 
 #[cfg(test)]
@@ -927,17 +949,24 @@ mod tests {
     }
 
     #[test]
-    fn only_an_instructors_clone_leaves_the_handout_open() {
+    fn an_option_overrides_the_courses_handout_which_applies_only_in_a_clone() {
+        use Handout::{Full, Minimal, NotChosen};
         let workspace = tempfile::tempdir().unwrap();
-        let is_full = |args: &str| {
-            let mut options = parse_test_command_line(args);
-            options.workspace = workspace.path().into();
-            options.is_full_handout()
+        let handouts = |course_handout| {
+            ["", "--minimal", "--full-handout", "--part 2D"].map(|args| {
+                let mut options = parse_test_command_line(args);
+                options.workspace = workspace.path().into();
+                options.course_handout = course_handout;
+                options.handout()
+            })
         };
-        let cases = ["", "--minimal", "--full-handout", "--part 2D"];
-        assert_eq!(cases.map(is_full), [true, false, true, true]);
+        for course_handout in [NotChosen, Full, Minimal] {
+            assert_eq!(handouts(course_handout), [Full, Minimal, Full, Full]);
+        }
         std::fs::create_dir_all(workspace.path().join(MINIMAL_HANDOUT_DIR)).unwrap();
-        assert_eq!(cases.map(is_full), [false, false, true, true]);
+        assert_eq!(handouts(NotChosen), [NotChosen, Minimal, Full, Full]);
+        assert_eq!(handouts(Full), [Full, Minimal, Full, Full]);
+        assert_eq!(handouts(Minimal), [Minimal, Minimal, Full, Minimal]);
     }
 
     #[test]

@@ -224,7 +224,7 @@ impl TestRunner<'_> {
             left_threads: leak_policy,
             grading: Some(GradingOptions {
                 requires_failover: self.options.require_failover,
-                is_minimal: self.options.minimal,
+                is_minimal: self.options.is_minimal(),
                 memory_limit_mib: self.options.memory,
             }),
         };

@@ -22,7 +22,8 @@ pub use go_names::go_test_name;
 pub use part::{Lab, LabPart, ParsePartError};
 pub use quiet_cargo::quiet_cargo;
 pub use rubric::{
-    DEFAULT_TIME_LIMIT, GradedTest, LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS, time_limit,
+    COURSE_HANDOUT, DEFAULT_TIME_LIMIT, GradedTest, Handout, LATE_PENALTY_PERCENT_PER_DAY,
+    MAX_LATE_DAYS, time_limit,
 };
 pub use rust_version::untested_rust_note;
 pub use service_code::has_service_code;

@@ -1,9 +1,13 @@
-//! The numbers of the course: the graded tests with their points, the time limit and the late
-//! policy. After a change, staff run `make rubric`, which updates the copies in scripts and pages.
+//! The settings of the course: its handout, the graded tests with their points, the time limit and
+//! the late policy. After a change, staff run `make rubric`, which updates the copies in scripts
+//! and pages.
 
 use crate::part::{Lab, LabPart};
 use std::sync::LazyLock;
 use std::time::Duration;
+
+/// The handout that students get: `Handout::Full` or `Handout::Minimal`.
+pub const COURSE_HANDOUT: Handout = Handout::NotChosen;
 
 /// The time limit of every test that has no limit of its own in the rubric. The Go lab enforces the
 /// same limit in `checkTimeout`.
@@ -14,6 +18,17 @@ pub const LATE_PENALTY_PERCENT_PER_DAY: f64 = 10.0;
 
 /// By default, a submission that is more than this many days late earns no points.
 pub const MAX_LATE_DAYS: u32 = 3;
+
+/// A course's choice of handout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Handout {
+    /// The lab with its tools, and with rules for submissions.
+    Full,
+    /// The Go lab in Rust, and nothing else.
+    Minimal,
+    /// The full handout is packed, but the grader asks before it enforces that handout's rules.
+    NotChosen,
+}
 
 /// One test in the rubric.
 #[derive(Clone, Copy, Debug)]

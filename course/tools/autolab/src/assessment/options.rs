@@ -178,7 +178,7 @@ impl Options {
 
     /// Returns whether the jobs run `course/grade-with-cargo` instead of the lab's grader.
     pub fn uses_cargo_script(&self) -> bool {
-        self.grade_with_cargo || (self.grading.minimal && !self.gradescope)
+        self.grade_with_cargo || (self.grading.is_minimal() && !self.gradescope)
     }
 
     /// Returns the arguments for `grade-with-cargo`. They always include the points, so that the

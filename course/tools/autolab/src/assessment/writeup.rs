@@ -35,7 +35,7 @@ pub fn render_page(options: &Options) -> Result<String> {
     let assignment = replace_points_section(&assignment, options)?;
     let (title, body) = assignment.split_once('\n').unwrap_or_default();
     let assignment = format!("{title}\n\n{}\n{body}", describe_first_steps(options));
-    let (folder, file) = match options.grading.minimal {
+    let (folder, file) = match options.grading.is_minimal() {
         true => ("", "README.md"),
         false => ("docs/", "submitting.md"),
     };
@@ -67,7 +67,7 @@ fn describe_first_steps(options: &Options) -> String {
         LabPart::Lab3 => "parts 3A and 3B".to_string(),
         _ => format!("only part {part}"),
     };
-    let test_command = match options.grading.minimal {
+    let test_command = match options.grading.is_minimal() {
         true if part == LabPart::Lab3 => "make lab3a lab3b".to_string(),
         true => format!("make lab{part}").to_lowercase(),
         false => format!("make next LAB={part}"),
@@ -82,7 +82,11 @@ fn describe_first_steps(options: &Options) -> String {
 
 /// Reads a page from the workspace, or from the minimal handout, whose pages are shorter.
 fn read_page(options: &Options, page: &str) -> Result<String> {
-    let Some(handout) = options.handout.as_ref().filter(|_| options.grading.minimal) else {
+    let Some(handout) = options
+        .handout
+        .as_ref()
+        .filter(|_| options.grading.is_minimal())
+    else {
         let path = options.grading.workspace.join(page);
         return fs::read_to_string(&path)
             .with_context(|| format!("cannot read {}", path.display()));

@@ -44,13 +44,13 @@ fn find_seed(failure: &Reason) -> Option<u64> {
 /// only run it in real time.
 fn repeat_command(options: &Options, function: &str, seed: Option<u64>) -> String {
     let package = options.part.lab().package();
-    let command = match seed.filter(|_| !options.minimal) {
+    let command = match seed.filter(|_| !options.is_minimal()) {
         Some(seed) => harness::replay_command(package, GRADED_TEST_TARGET, function, seed),
         None => {
             format!("cargo test -p {package} --test {GRADED_TEST_TARGET} -- --exact {function}")
         }
     };
-    if options.minimal {
+    if options.is_minimal() {
         command
     } else if options.require_failover {
         format!("LAB_GRADED=failover {command}")
@@ -62,7 +62,7 @@ fn repeat_command(options: &Options, function: &str, seed: Option<u64>) -> Strin
 /// Returns indented instructions for rerunning the test `function` with the `seed` that failed.
 pub fn failed_seed_instructions(options: &Options, function: &str, seed: u64) -> String {
     let command = repeat_command(options, function, Some(seed));
-    if options.minimal {
+    if options.is_minimal() {
         return indent_lines(&format!(
             "This run was simulated, so its times are virtual. The failure may be rare, so repeat \
              this command to see it in real time:\n  {command}"
