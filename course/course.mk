@@ -6,9 +6,8 @@ help-course: help-students
 	@echo "For instructors (see course/README.md)"
 	@echo "  make lab3.tar          Build the student handout. Use lab2.tar if you assign Lab 2."
 	@echo "                         WITH_RAFT=1 includes a working Raft, also in make assessment."
-	@echo "                         MINIMAL=1 leaves out the tools. Then also pass it to make grade,"
-	@echo "                         assessment, gradescope and open."
-	@echo "  make rubric            Update the pages and scripts after you edit the rubric."
+	@echo "  make rubric            Update the pages and scripts after you choose the handout, the points"
+	@echo "                         or the late policy in tools/testing/lab/src/rubric.rs."
 	@echo "  make assessment        Build lab3-assessment.tar for Autolab. LAB selects the part."
 	@echo "  make gradescope        Build lab3-gradescope.zip for Gradescope. LAB selects the part."
 	@echo "  make open HANDIN=FILE  Turn a submission into a workspace. LAB selects the part, and"
@@ -51,7 +50,7 @@ FORMATTED = --all
 DOCUMENTED = --workspace
 doc: export RUSTDOCFLAGS = -D warnings
 
-PACK_HANDOUT = course/starter/pack$(if $(call IS_ON,WITH_RAFT), --with-raft)$(MINIMAL_OPTION)
+PACK_HANDOUT = course/starter/pack$(if $(call IS_ON,WITH_RAFT), --with-raft)$(HANDOUT_OPTION)
 
 lab2.tar lab3.tar:
 	$(PACK_HANDOUT) $@
@@ -81,10 +80,10 @@ ASSESS = $(QUIET_CARGO) run --package autolab --bin assessment -- $(LAB_NAME)
 
 assessment:
 	$(PACK_HANDOUT) $(HANDOUT)
-	$(ASSESS)-assessment.tar --name $(LAB_NAME) --part $(call QUERY_LAB,part) --handout $(HANDOUT)$(MINIMAL_OPTION) $(ASSESSMENT)
+	$(ASSESS)-assessment.tar --name $(LAB_NAME) --part $(call QUERY_LAB,part) --handout $(HANDOUT)$(HANDOUT_OPTION) $(ASSESSMENT)
 
 gradescope:
-	$(ASSESS)-gradescope.zip --gradescope --part $(call QUERY_LAB,part)$(MINIMAL_OPTION) $(GRADESCOPE)
+	$(ASSESS)-gradescope.zip --gradescope --part $(call QUERY_LAB,part)$(HANDOUT_OPTION) $(GRADESCOPE)
 
 # FOLDER chooses among several workspaces in the submission. Students choose these names, so
 # neither make nor the shell may expand them, apart from a leading ~/.
@@ -99,7 +98,7 @@ open:
 	$(call BUILD_TOOL,open-submission,60)
 	@$(EXPAND_HOME); \
 	$(QUIET_CARGO) run --package open-submission -- --part $(call QUERY_LAB,part) \
-	  $(if $(call IS_ON,WITH_RAFT),--with-raft)$(MINIMAL_OPTION) \
+	  $(if $(call IS_ON,WITH_RAFT),--with-raft)$(HANDOUT_OPTION) \
 	  $(if $(call IS_ON,NO_SANDBOX),--no-sandbox) $(if $(HIDDEN),--hidden "$(HIDDEN:~/%=$(HOME)/%)") \
 	  $${OPENED_FOLDER:+"--solution-folder=$$OPENED_FOLDER"} -- "$$OPENED_HANDIN"
 

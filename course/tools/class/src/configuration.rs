@@ -147,7 +147,7 @@ impl Configuration {
             legacy_folder::check_legacy_options_are_repeated(results, &settings, arguments)?;
             check_same_lab_part(results, arguments, &options)?;
         }
-        if let Some(note) = options.describe_remaining_extra_credit() {
+        for note in options.notes_for_staff() {
             console.print(&format!("{note}\n"))?;
         }
         Ok(Configuration {

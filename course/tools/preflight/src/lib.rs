@@ -6,7 +6,9 @@
 mod rubric_copies;
 mod stray_files;
 
-pub use rubric_copies::{RUBRIC_COPIES, RubricCopy, validate_rubric};
+pub use rubric_copies::{
+    RUBRIC_COPIES, RubricCopy, check_time_limits, describe_late_policy, validate_rubric,
+};
 pub use stray_files::{ChosenFiles, remove_stray_files};
 
 use anyhow::{Context, Result, bail};

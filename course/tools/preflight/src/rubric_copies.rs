@@ -13,6 +13,9 @@ const LIMIT_SECONDS: u64 = DEFAULT_TIME_LIMIT.as_secs();
 /// How long `grade-with-cargo` waits beyond the time limit, so that a test can report why it hangs.
 const GRACE_SECONDS: u64 = 10;
 
+/// The start of the line that states the late policy in an assignment.
+const LATE_POLICY_START: &str = "**Late work** ";
+
 /// A file that repeats some of the rubric's numbers.
 pub struct RubricCopy {
     /// The file's path from the repository's root.
@@ -21,10 +24,9 @@ pub struct RubricCopy {
 }
 
 /// The files that `make rubric` updates.
-pub const RUBRIC_COPIES: [RubricCopy; 8] = [
+pub const RUBRIC_COPIES: [RubricCopy; 7] = [
     RubricCopy::new("course/grade-with-cargo", update_script),
     RubricCopy::new("course/README.md", update_table_of_parts),
-    RubricCopy::new("course/docs/class.md", update_late_policy),
     RubricCopy::new("course/minimal/README.md", |text| {
         replace_between(text, "line, or after ", " seconds", LIMIT_SECONDS)
     }),
@@ -65,6 +67,30 @@ pub fn validate_rubric() -> Result<()> {
         validate_row(test).with_context(|| format!("{RUBRIC_PATH}: {}", test.function))?;
     }
     Ok(())
+}
+
+/// Returns a warning if a time limit is too short for the slowest design that is known to be correct.
+pub fn check_time_limits() -> Option<String> {
+    describe_short_limits(all_tests())
+}
+
+fn describe_short_limits<'a>(tests: impl Iterator<Item = &'a GradedTest>) -> Option<String> {
+    let mut list = String::new();
+    for test in tests {
+        let limit = test.limit.as_secs_f64();
+        if let Some(needed) = test.measured_seconds.filter(|needed| *needed > limit) {
+            list += &format!(
+                "  {} can take {needed} s, but its limit is {limit} s\n",
+                test.function
+            );
+        }
+    }
+    (!list.is_empty()).then(|| {
+        format!(
+            "warning: a slow but correct solution will fail these tests\n{list}  \
+             help: raise DEFAULT_TIME_LIMIT in {RUBRIC_PATH}, or tell students about the limit"
+        )
+    })
 }
 
 fn validate_row(test: &GradedTest) -> Result<()> {
@@ -148,10 +174,17 @@ fn update_row_of_part(row: &str) -> Result<String> {
     ))
 }
 
-fn update_late_policy(page: &mut String) -> Result<()> {
-    let start = "With `--late-rule`, a submission loses ";
-    replace_between(page, start, "%", LATE_PENALTY_PERCENT_PER_DAY)?;
-    replace_between(page, "not accepted after ", " day", MAX_LATE_DAYS)
+/// Returns the sentence that states a late policy to students, as Markdown.
+pub fn describe_late_policy(percent_per_day: f64, max_days: u32) -> String {
+    if max_days == 0 {
+        return format!("{LATE_POLICY_START}is not accepted.");
+    }
+    let penalty = match percent_per_day {
+        0.0 => "no points, but".to_string(),
+        _ => format!("{percent_per_day}% for each day or part of a day, and"),
+    };
+    let unit = if max_days == 1 { "day" } else { "days" };
+    format!("{LATE_POLICY_START}loses {penalty} is not accepted after {max_days} {unit}.")
 }
 
 fn update_time_limits(page: &mut String) -> Result<()> {
@@ -172,6 +205,13 @@ fn update_assignment(page: &mut String, tests: &[GradedTest]) -> Result<()> {
     replace_rows(page, "| Number | Test | Description |", |_| {
         Ok(tests.iter().map(format_test_row).collect())
     })?;
+    let policy = describe_late_policy(LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS);
+    replace_between(
+        page,
+        LATE_POLICY_START,
+        "\n",
+        &policy[LATE_POLICY_START.len()..],
+    )?;
     let groups = tests.chunk_by(|a, b| {
         a.part == b.part && a.points == b.points && a.is_extra_credit == b.is_extra_credit
     });
@@ -267,6 +307,37 @@ mod tests {
             let text = copy.updated_text(&root).context(copy.path).unwrap();
             assert!(text.is_none(), "{} is stale. Run: make rubric", copy.path);
         }
+    }
+
+    #[test]
+    fn the_late_policy_reads_well_for_any_numbers() {
+        for (percent, days, ending) in [
+            (
+                12.5,
+                1,
+                "loses 12.5% for each day or part of a day, and is not accepted after 1 day.",
+            ),
+            (0.0, 2, "loses no points, but is not accepted after 2 days."),
+            (10.0, 0, "** is not accepted."),
+        ] {
+            let policy = describe_late_policy(percent, days);
+            assert!(policy.ends_with(ending), "{policy}");
+        }
+    }
+
+    #[test]
+    fn a_limit_that_a_correct_design_exceeds_causes_a_warning() {
+        let with_limit = |seconds| GradedTest {
+            measured_seconds: Some(120.0),
+            limit: std::time::Duration::from_secs(seconds),
+            ..LabPart::Lab2A.tests()[0]
+        };
+        assert_eq!(describe_short_limits([with_limit(120)].iter()), None);
+        let warning = describe_short_limits([with_limit(60)].iter()).unwrap();
+        assert!(
+            warning.contains("take 120 s, but its limit is 60 s"),
+            "{warning}"
+        );
     }
 
     #[test]

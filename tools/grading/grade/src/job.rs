@@ -11,12 +11,12 @@ use crate::console::{ensure_output_was_written, print_error, print_line, print_t
 use crate::cpu_contention::ContentionMonitor;
 use crate::hidden_tests::is_hidden_test;
 use crate::hunt_stage;
-use crate::options::Options;
-use crate::plan::{self, PlannedRun, RunPurpose, UngradableTest};
+use crate::options::{HUNT_STAGE, Options};
+use crate::plan::{self, PlannedRun, RunPurpose};
 use crate::reaper;
 use crate::report::gradescope::{self, GradescopeOptions};
 use crate::report::{reproduce, table};
-use crate::results::{GradingResult, HuntResult, Reason};
+use crate::results::{GradingResult, HuntResult, OpenTest, Reason, join_sentences};
 use crate::runner::{TestRunner, part_uses_snapshots};
 use crate::sandbox;
 use crate::sanitize::{quote_failure, quote_output, replace_control_chars};
@@ -48,6 +48,10 @@ const MIN_TIME_TO_START_SIMULATION: Duration = Duration::from_secs(1);
 
 /// The explanation for a hunt that was skipped for lack of time.
 const OUT_OF_TIME_MESSAGE: &str = "time ran out";
+
+/// The exit code after a score that lacks the result of some test. The autograders' scripts accept
+/// it, so that the other tests' points are recorded.
+const PROVISIONAL_EXIT_CODE: i32 = 3;
 
 /// The last line of the output if the score depends on which handout the students had.
 pub const HANDOUT_QUESTION: &str = "Which handout did the class have? Add --minimal or \
@@ -134,16 +138,19 @@ impl GradingJob {
             self.exit_without_score(&error);
         }
         // The standard library panics if the system refuses to start a thread.
-        match catch_unwind(AssertUnwindSafe(|| self.run_all_stages(path))) {
-            Ok(Ok(())) => self.report_and_exit(),
-            Ok(Err(error)) => {
-                if !error.is::<UngradableTest>() {
-                    print_untested_rust_note();
-                }
-                self.exit_without_score(&error)
+        let result = catch_unwind(AssertUnwindSafe(|| self.run_all_stages(path)))
+            .unwrap_or_else(|_| Err(anyhow!("it panicked (see above)")));
+        if let Err(error) = result {
+            print_untested_rust_note();
+            if !self.scoreboard.lock().has_any_run() {
+                self.exit_without_score(&error);
             }
-            Err(_) => self.exit_without_score(&anyhow!("it panicked (see above)")),
+            let cause = self.describe_own_failure(&error);
+            for progress in &mut self.scoreboard.lock().tests {
+                progress.open_causes.push(cause.clone());
+            }
         }
+        self.report_and_exit()
     }
 
     fn spawn_thread(self: &Arc<GradingJob>, name: &str, run: fn(&GradingJob)) -> Result<()> {
@@ -171,10 +178,10 @@ impl GradingJob {
     fn run_all_stages(&self, path: &Path) -> Result<()> {
         let release = self.options.release();
         print_line(&format!("grading with release {release} of the lab"));
-        if self.options.is_started_by_hand()
-            && let Some(note) = self.options.describe_remaining_extra_credit()
-        {
-            print_line(&note);
+        if self.options.is_started_by_hand() {
+            for note in self.options.notes_for_staff() {
+                print_line(&note);
+            }
         }
         let Some(solution) = self.read_and_check_submission(path)? else {
             return Ok(());
@@ -200,17 +207,25 @@ impl GradingJob {
         }
 
         self.run_tests(&binaries, &job_monitor)?;
+        if self.cannot_give_score() {
+            return Ok(());
+        }
 
         if let Some(duration) = self.options.hunt_duration()
             && let Some(binary) = &binaries.hunt
         {
             let hunt = match self.run_hunt(&self.runner_for(binary), duration) {
                 Ok(hunt) => hunt,
-                Err(error) if self.options.hunt_points > 0.0 => {
-                    return Err(error.context("the hunt has no result"));
+                Err(error) => {
+                    let cause = self.describe_own_failure(&error);
+                    let hunt = HuntResult::skipped(&cause);
+                    if self.options.hunt_points > 0.0 {
+                        let name = HUNT_STAGE.to_string();
+                        let open_tests = &mut self.scoreboard.lock().result.open_tests;
+                        open_tests.push(OpenTest { name, cause });
+                    }
+                    hunt
                 }
-                // No points depend on the hunt, so the scores for the tests still count.
-                Err(error) => HuntResult::skipped(&format!("the grader failed: {error:#}")),
             };
             self.scoreboard.lock().result.hunt = Some(hunt);
         }
@@ -307,7 +322,10 @@ impl GradingJob {
     fn ask_for_handout_and_exit(&self, violation: &str) -> ! {
         let _exit_lock = stdout().lock();
         print_text(&quote_output(violation));
-        print_line("There is no score yet, because only the full handout has this rule.");
+        print_line(
+            "There is no score yet, because only the full handout has this rule. To name the \
+             handout for every command, set COURSE_HANDOUT in tools/testing/lab/src/rubric.rs.",
+        );
         self.work_dir.remove_if_temporary();
         print_error(HANDOUT_QUESTION);
         std::process::exit(1);
@@ -351,7 +369,13 @@ impl GradingJob {
             && let Some(hidden) = self.options.hidden_tests().filter(|_| runs_hidden_tests)
         {
             self.print_stage_heading("building the hidden tests");
-            builder.build_hidden_tests(hidden, binaries, self.time_left())?;
+            if let Err(error) = builder.build_hidden_tests(hidden, binaries, self.time_left())? {
+                let cause = self.describe_own_failure(&error);
+                let tests = &mut self.scoreboard.lock().tests;
+                for progress in tests.iter_mut().filter(|progress| is_hidden(progress)) {
+                    progress.open_causes.push(cause.clone());
+                }
+            }
         }
         self.restart_default_deadline();
         Ok(result)
@@ -443,16 +467,23 @@ impl GradingJob {
         }
     }
 
-    /// Prints the scores and exits the process. If any test has neither passed nor failed yet,
-    /// prints an error instead of the scores.
+    /// Returns whether `grade folder` will leave this grade empty, so that more runs are needless.
+    fn cannot_give_score(&self) -> bool {
+        self.options.is_part_of_class() && self.scoreboard.lock().has_test_that_stays_open()
+    }
+
+    /// Prints the scores and exits the process. If a test is open, the scores are provisional.
+    /// `grade folder` gets an error instead, so that it stores nothing and tries again.
     fn report_and_exit(&self) -> ! {
         let _exit_lock = stdout().lock();
         // Copy the results before killing anything, so that a killed test does not count as failed.
         let scoreboard = self.scoreboard.lock().clone();
-        if let Some(test) = scoreboard.first_undecided_test() {
-            self.exit_without_score(&anyhow!(
-                "time ran out before {test:?} had a result. Regrade on a less busy machine, or use \
-                 a longer --deadline."
+        if self.options.is_part_of_class()
+            && let Some(OpenTest { name, cause }) = scoreboard.first_open_test()
+        {
+            self.exit_with_error(&format!(
+                "{name:?} has no result: {}",
+                join_sentences(&cause)
             ));
         }
         reaper::kill_descendants();
@@ -472,8 +503,13 @@ impl GradingJob {
         {
             self.exit_without_score(&anyhow!("cannot write {}: {error}", path.display()));
         }
-        let feedback = table::format_feedback(&result, &self.options);
-        print_text(&format!("\n{feedback}"));
+        // An autograder puts the standard error before the rest of the feedback.
+        let notice = table::describe_provisional_score(&result);
+        print_text("\n");
+        if let Some(notice) = &notice {
+            print_error(notice);
+        }
+        print_text(&table::format_feedback(&result, &self.options));
         if self.options.is_part_of_class() {
             print_text(&(result.to_details_json() + "\n"));
         }
@@ -484,28 +520,32 @@ impl GradingJob {
         if let Err(error) = ensure_output_was_written() {
             self.exit_without_score(&error);
         }
-        std::process::exit(0);
+        std::process::exit(notice.map_or(0, |_| PROVISIONAL_EXIT_CODE));
     }
 
-    /// Cleans up, prints `error` and exits the process with a failure code.
-    ///
-    /// `grade folder` shows the last line of the output as the reason for the missing score, so
-    /// errors should fit on one line.
+    /// Describes an `error` of the grader or the machine, in one line.
+    fn describe_own_failure(&self, error: &anyhow::Error) -> String {
+        let message = format!("the grader failed, not the submission: {error:#}");
+        match self.work_dir.describe_low_disk_space() {
+            Some(disk_space) => format!("{}. {disk_space}", message.trim_end_matches('.')),
+            None => message,
+        }
+    }
+
+    /// Ends a job in which the grader or the machine failed, and nothing can be reported.
     fn exit_without_score(&self, error: &anyhow::Error) -> ! {
+        self.exit_with_error(&self.describe_own_failure(error))
+    }
+
+    /// Cleans up, prints `message` and exits the process with a failure code.
+    ///
+    /// `grade folder` shows the last line of the output as the reason for the missing score, so the
+    /// message should fit on one line.
+    fn exit_with_error(&self, message: &str) -> ! {
         let _exit_lock = stdout().lock();
-        let mut message = format!("the grader failed, not the submission: {error:#}");
-        if let Some(ungradable) = error.downcast_ref::<UngradableTest>() {
-            let explanation = ungradable.to_string();
-            print_line(&explanation);
-            self.gradescope.explain_missing_score(&explanation);
-            message = format!("{error}, either in simulation or in real time");
-        }
-        if let Some(disk_space) = self.work_dir.describe_low_disk_space() {
-            message = format!("{}. {disk_space}", message.trim_end_matches('.'));
-        }
         reaper::kill_descendants();
         self.work_dir.remove_if_temporary();
-        print_error(&message);
+        print_error(message);
         std::process::exit(1);
     }
 }

@@ -7,7 +7,7 @@ use crate::rubric::Rubric;
 use crate::scoring_policy::{ScoringPolicy, TestPolicy};
 use crate::submission::WorkspaceRule;
 use crate::time_budget::{DEFAULT_DEADLINE, TimeEstimate};
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::builder::NonEmptyStringValueParser;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Args, Parser, ValueEnum, value_parser};
@@ -146,8 +146,8 @@ pub struct Options {
     /// Whether to run the tests in real time or in simulated time.
     #[arg(long, value_enum, value_name = "CLOCK", default_value_t = Clock::Real)]
     pub time: Clock,
-    /// Also run the extra tests, which the Go lab does not have. With a number, each is worth that
-    /// many points. With `gate`, the total score is zero if any of them fails.
+    /// Also run the extra tests, which the Go lab does not have. With a number, each earns that
+    /// many points of extra credit. With `gate`, the total score is zero if any of them fails.
     #[arg(long, value_name = "N|gate")]
     extra: Option<ExtraTestPolicy>,
     /// With --extra, include the extra tests that docs/tests.md marks with a dagger.
@@ -339,8 +339,31 @@ impl Options {
 
     /// Returns how long to hunt for bugs, or `None` if no hunt was requested.
     pub fn hunt_duration(&self) -> Option<Duration> {
-        let seconds = self.hunt.filter(|_| !self.is_skipped(HUNT_STAGE));
+        let seconds = self.hunt_seconds().filter(|_| !self.is_skipped(HUNT_STAGE));
         seconds.map(Duration::from_secs)
+    }
+
+    /// Returns the value of `--hunt`, unless the part lacks the persistence that the hunt needs.
+    fn hunt_seconds(&self) -> Option<u64> {
+        let has_persistence = !matches!(self.part, LabPart::Lab2A | LabPart::Lab2B);
+        self.hunt.filter(|_| has_persistence)
+    }
+
+    /// Returns the notes for an instructor whose options do less than they may seem to.
+    pub fn notes_for_staff(&self) -> Vec<String> {
+        let part = self.part;
+        let mut notes = Vec::from_iter(self.describe_remaining_extra_credit());
+        if self.extra.is_some() && part.extra_tests().is_empty() {
+            notes.push(format!(
+                "note: --extra has no effect, because part {part} has no extra tests"
+            ));
+        }
+        if self.hunt.is_some() && self.hunt_seconds().is_none() {
+            notes.push(format!(
+                "note: --hunt has no effect, because servers do not restart in part {part}"
+            ));
+        }
+        notes
     }
 
     /// Returns a copy of these options that takes the tests' names and points from `rubric`.
@@ -470,7 +493,7 @@ impl Options {
         };
         Ok(ScoringPolicy {
             tests: self.selected_tests()?.into_iter().map(to_policy).collect(),
-            hunt_penalty: self.hunt.map(|_| self.hunt_points),
+            hunt_penalty: self.hunt_seconds().map(|_| self.hunt_points),
         })
     }
 
@@ -582,7 +605,7 @@ impl Options {
 
     /// If `--points` gives points to tests that remain extra credit, returns a note that names
     /// them.
-    pub fn describe_remaining_extra_credit(&self) -> Option<String> {
+    fn describe_remaining_extra_credit(&self) -> Option<String> {
         self.points.as_ref()?;
         let mut list = String::new();
         for (test, points) in self.selected_tests().ok()? {
@@ -663,7 +686,10 @@ impl Options {
             );
         }
         self.validate_seed_counts()?;
-        self.validate_options_suit_lab_part()?;
+        ensure!(
+            !self.cost || self.part != LabPart::Lab2A,
+            "--cost: measuring needs log replication. Use --part 2B, 2C or 2."
+        );
         self.validate_time_budget()
     }
 
@@ -721,24 +747,6 @@ impl Options {
         Ok(())
     }
 
-    /// Fails if an option needs a Raft feature that the chosen part of the lab does not include.
-    /// For example, `--hunt` needs persistence, so it cannot be used with Lab 2A.
-    fn validate_options_suit_lab_part(&self) -> Result<()> {
-        if self.extra.is_some() && self.part == LabPart::Lab2D {
-            bail!("--extra: part 2D has no extra tests. Use --part 2C or --part 2.");
-        }
-        if self.extra.is_some() && self.part.extra_tests().is_empty() {
-            bail!("--extra: Lab 2's extra tests need persistence. Use --part 2C or --part 2.");
-        }
-        if self.hunt.is_some() && matches!(self.part, LabPart::Lab2A | LabPart::Lab2B) {
-            bail!("--hunt: the hunt needs persistence. Use --part 2C or --part 2.");
-        }
-        if self.cost && self.part == LabPart::Lab2A {
-            bail!("--cost: measuring needs log replication. Use --part 2B, 2C or 2.");
-        }
-        Ok(())
-    }
-
     /// Fails if the repetitions that `--runs` asks for cannot finish before the deadline.
     ///
     /// This is not part of [`Options::validate`], because a job that is already set up still gets a
@@ -787,7 +795,7 @@ impl Options {
              s{after_real_runs}. Use fewer seeds or allow more time."
         );
 
-        let Some(hunt_seconds) = self.hunt else {
+        let Some(hunt_seconds) = self.hunt_seconds() else {
             return Ok(());
         };
         ensure!(
@@ -839,6 +847,31 @@ mod tests {
     }
 
     #[test]
+    fn the_recommended_options_suit_every_part_and_add_no_points() {
+        let manual = lab::workspace_root()
+            .unwrap()
+            .join("course/docs/grading-policies.md");
+        // A handout has no manual for instructors.
+        let Ok(manual) = std::fs::read_to_string(manual) else {
+            return;
+        };
+        let (_, section) = manual.split_once("## The recommended setting").unwrap();
+        let recommended = section.split('`').nth(1).unwrap();
+        for part in ["2", "2A", "2B", "2C", "2D", "3", "3A", "3B"] {
+            let [plain, options] = ["", recommended]
+                .map(|args| parse_test_command_line(&format!("--part {part} {args}")));
+            options.validate().unwrap();
+            let total = |options: &Options| -> f64 {
+                let tests = options.selected_tests().unwrap();
+                tests.iter().map(|(_, points)| points).sum()
+            };
+            assert_eq!(total(&options), total(&plain), "{part}");
+            let has_hunt = options.hunt_duration().is_some();
+            assert_eq!(has_hunt, !["2A", "2B"].contains(&part), "{part}");
+        }
+    }
+
+    #[test]
     fn validation_errors_start_with_the_offending_option() {
         let others = ",NaN".repeat(LabPart::Lab2A.tests().len() - 1);
         let negative_points = format!("--part 2A --points=-1{others}");
@@ -857,8 +890,6 @@ mod tests {
             ),
             ("--time simulated --runs 2", "--runs and --must-pass"),
             ("--seeds 2 --long-seeds 3", "--long-seeds 3:"),
-            ("--part 2A --extra gate", "--extra:"),
-            ("--part 2B --hunt 60", "--hunt:"),
             ("--part 2A --cost", "--cost:"),
             ("--minimal --extra 1", "--extra needs the full handout"),
             ("--minimal --hunt 60", "--hunt needs the full handout"),

@@ -9,7 +9,8 @@
 //!
 //! 1. A run in real time. It is inconclusive if time was short, or if it failed on a busy machine.
 //! 2. A simulation that *stands in* for that run. Only a pass counts.
-//! 3. A last run in real time. If that is inconclusive too, the submission gets no score.
+//! 3. A last run in real time. If all three runs failed, so has the test, even on a busy machine.
+//!    If this run is inconclusive in any other way, the test stays *open*, without a result.
 //!
 //! A test that reached a limit on resources would reach it again, so the simulation is its last
 //! run. A test that is meant to be simulated runs in real time only if the simulator gives up.
@@ -17,7 +18,6 @@
 use crate::options::{Clock, Options, recheck_seed_count};
 use crate::results::{PassedRun, Reason};
 use crate::time_budget;
-use anyhow::{Result, bail};
 use harness::CAN_SIMULATE;
 use lab::GradedTest;
 use std::fmt;
@@ -43,6 +43,10 @@ pub struct PlannedRun {
 impl PlannedRun {
     pub fn is_real_time(&self) -> bool {
         self.seeds == 0
+    }
+
+    pub fn is_recheck(&self) -> bool {
+        matches!(self.purpose, RunPurpose::Rechecking { .. })
     }
 
     /// Changes a run from real time to simulation. It gets one seed, because more would be stricter
@@ -76,9 +80,14 @@ pub enum RunPurpose {
     Confirming,
     /// The run is a simulation in place of a run in real time, which was inconclusive.
     StandingIn(Inconclusive),
-    /// The run is in real time, and is the last one. It follows a simulation that was inconclusive
-    /// or, if the field is `None`, one that stood in and failed.
-    ReplacingSimulation(Option<Inconclusive>),
+    /// The run is in real time, and is the last one. It follows a simulation that was inconclusive.
+    ReplacingSimulation(Inconclusive),
+    /// The run is in real time, and is the last one. It follows a simulation that stood in for the
+    /// run in `real_time`, and failed.
+    Rechecking {
+        real_time: Inconclusive,
+        simulated_failure: Reason,
+    },
 }
 
 /// The result of executing a [`PlannedRun`].
@@ -140,6 +149,14 @@ impl Inconclusive {
         )
     }
 
+    /// Returns how the test failed, if it did.
+    fn failure(&self) -> Option<&Reason> {
+        match self {
+            Inconclusive::PossibleMachineFailure { failure, .. } => Some(failure),
+            _ => None,
+        }
+    }
+
     fn is_caused_by_crashed_servers(&self) -> bool {
         matches!(
             self,
@@ -148,6 +165,22 @@ impl Inconclusive {
                 ..
             }
         )
+    }
+
+    /// Returns what the student can do so that the simulator finishes, if anything.
+    fn advise_student(&self) -> Option<String> {
+        match self {
+            Inconclusive::SimulatorLimit {
+                line: Some(line), ..
+            } => Some(format!(
+                "If the code at {line} loops without blocking or sleeping, fix it and submit again."
+            )),
+            _ if self.is_caused_by_crashed_servers() => Some(
+                "Crashed servers kept running. Make each loop end after `kill`, and submit again."
+                    .to_string(),
+            ),
+            _ => None,
+        }
     }
 
     /// Returns what the course staff can do to get a result.
@@ -191,9 +224,8 @@ impl Inconclusive {
 impl fmt::Display for Inconclusive {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Inconclusive::PossibleMachineFailure { failure, cause, .. } => {
-                let failure = failure.single_line_text();
-                write!(f, "it failed while {cause} ({failure})")
+            Inconclusive::PossibleMachineFailure { cause, .. } => {
+                write!(f, "it failed while {cause}")
             }
             Inconclusive::SimulatorLimit { cause, line, .. } => match line {
                 Some(line) => write!(f, "it could not be simulated ({cause}; see {line})"),
@@ -207,59 +239,20 @@ impl fmt::Display for Inconclusive {
     }
 }
 
-/// The error for a test that the simulator cannot run, and that has no result in real time either.
-/// Unlike the grader's other errors, it is one that the student may be able to fix.
-#[derive(Debug)]
-pub struct UngradableTest {
-    problem: &'static str,
-    simulation: Inconclusive,
-    /// `None` if the test failed in real time, but measures time and so needs the simulator.
-    real_time: Option<Inconclusive>,
-}
-
-impl fmt::Display for UngradableTest {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(
-            f,
-            "There is no score, because a test could run neither in simulation nor in real time."
-        )?;
-        writeln!(f, "  test: {}\n  {}", self.problem, self.simulation)?;
-        match &self.real_time {
-            Some(real_time) => writeln!(f, "  in real time, {real_time}")?,
-            None => writeln!(
-                f,
-                "  it failed in real time, where its measurements are unreliable"
-            )?,
-        }
-        if let Inconclusive::SimulatorLimit {
-            line: Some(line), ..
-        } = &self.simulation
-        {
-            writeln!(
-                f,
-                "If the code at {line} loops without blocking or sleeping, fix it and submit again."
-            )?;
-        }
-        if self.simulation.is_caused_by_crashed_servers() {
-            writeln!(
-                f,
-                "Crashed servers kept running. Make each loop end after `kill`, and submit again."
-            )?;
-        }
-        let advice = self
-            .real_time
-            .as_ref()
-            .unwrap_or(&self.simulation)
-            .advise_staff();
-        write!(f, "For the course staff: {advice}")
-    }
-}
-
 /// The action to take after a run.
 #[derive(Debug)]
 pub enum NextAction {
     /// Record this pass or failure.
     Record(Result<PassedRun, Reason>),
+    /// Record this simulated failure, and ask the staff to review it. The test also failed twice in
+    /// real time, but the machine was busy.
+    RecordWithReview(Reason),
+    /// Record that the run has no result. `cause` has one sentence or clause on each line, and
+    /// `failure` is the last one that the test had.
+    LeaveOpen {
+        cause: String,
+        failure: Option<Reason>,
+    },
     /// Execute this run in place of the last one. It is simulated if that one used real time, and
     /// vice versa.
     Rerun(PlannedRun),
@@ -311,68 +304,80 @@ pub fn plan_runs(options: &Options, tests: &[(&'static GradedTest, f64)]) -> Vec
 }
 
 /// Decides how to proceed after `run` finished with `result`.
-///
-/// # Errors
-/// Fails if the run was inconclusive and cannot be replaced. The submission then gets no score.
-pub fn next_action(run: &PlannedRun, result: RunResult) -> Result<NextAction> {
+pub fn next_action(run: &PlannedRun, result: RunResult) -> NextAction {
     use Inconclusive::{OutOfTime, PossibleMachineFailure, SimulatorLimit};
-    use RunPurpose::{Confirming, Deciding, ReplacingSimulation, StandingIn};
+    use RunPurpose::{Confirming, Deciding, Rechecking, ReplacingSimulation, StandingIn};
     let test = run.test;
     let rerun = |seeds, purpose| {
-        Ok(NextAction::Rerun(PlannedRun {
+        NextAction::Rerun(PlannedRun {
             seeds,
             purpose,
             ..*run
-        }))
+        })
     };
     match (&run.purpose, result) {
         (purpose, RunResult::Passed(mut pass)) => {
-            if let StandingIn(replaced)
-            | ReplacingSimulation(Some(replaced @ SimulatorLimit { .. })) = purpose
+            if let StandingIn(replaced) | ReplacingSimulation(replaced @ SimulatorLimit { .. }) =
+                purpose
             {
                 pass.notes
                     .insert(0, replaced.note_for_passed_rerun().into());
             }
-            Ok(NextAction::Record(Ok(pass)))
+            NextAction::Record(Ok(pass))
         }
 
-        (StandingIn(real_time), RunResult::Failed(_)) if !real_time.has_reached_limit() => {
-            rerun(0, ReplacingSimulation(None))
+        (StandingIn(real_time), RunResult::Failed(failure)) if !real_time.has_reached_limit() => {
+            let purpose = Rechecking {
+                real_time: real_time.clone(),
+                simulated_failure: failure,
+            };
+            rerun(0, purpose)
         }
-        (
-            ReplacingSimulation(Some(limit @ SimulatorLimit { .. })),
-            RunResult::Failed(mut reason),
-        ) => {
+        (ReplacingSimulation(limit @ SimulatorLimit { .. }), RunResult::Failed(mut reason)) => {
             if test.is_simulated {
-                bail!(UngradableTest {
-                    problem: test.problem,
-                    simulation: limit.clone(),
-                    real_time: None,
-                });
+                let cause = format!("{limit}, and its measurements are unreliable in real time");
+                return leave_open(cause, limit, limit, Some(&reason));
             }
             reason.output += &format!("\nnote: {limit}");
-            Ok(NextAction::Record(Err(reason)))
+            NextAction::Record(Err(reason))
         }
-        (_, RunResult::Failed(reason)) => Ok(NextAction::Record(Err(reason))),
+        (_, RunResult::Failed(reason)) => NextAction::Record(Err(reason)),
 
         (StandingIn(real_time), RunResult::Inconclusive(simulation)) => {
             if real_time.has_reached_limit() {
-                return judge_last_run(test, real_time, Some(&simulation));
+                return judge_inconclusive_runs(real_time, &simulation);
             }
-            rerun(0, ReplacingSimulation(Some(simulation)))
+            rerun(0, ReplacingSimulation(simulation))
         }
         (ReplacingSimulation(simulation), RunResult::Inconclusive(real_time)) => {
-            judge_last_run(test, &real_time, simulation.as_ref())
+            judge_inconclusive_runs(&real_time, simulation)
         }
+        (
+            Rechecking {
+                real_time: first,
+                simulated_failure,
+            },
+            RunResult::Inconclusive(last),
+        ) => match (first.failure(), last.failure()) {
+            (_, Some(failure)) if last.has_reached_limit() => {
+                NextAction::Record(Err(failure.clone()))
+            }
+            // The machine's load cannot have affected the simulated failure.
+            (Some(_), Some(_)) => NextAction::RecordWithReview(simulated_failure.clone()),
+            _ => {
+                let cause = format!("it failed in simulation, and in real time {last}");
+                leave_open(cause, &last, &last, Some(simulated_failure))
+            }
+        },
         (Confirming, RunResult::Inconclusive(OutOfTime { seeds_passed })) => {
-            Ok(NextAction::KeepPass { seeds_passed })
+            NextAction::KeepPass { seeds_passed }
         }
-        (Confirming, RunResult::Inconclusive(limit @ SimulatorLimit { .. })) => {
-            let notes = vec![format!("it keeps its points, although {limit}").into()];
-            Ok(NextAction::Record(Ok(PassedRun { stats: None, notes })))
-        }
+        (Confirming, RunResult::Inconclusive(simulation)) => NextAction::LeaveOpen {
+            cause: simulation.to_string(),
+            failure: None,
+        },
         (Deciding, RunResult::Inconclusive(limit @ SimulatorLimit { .. })) => {
-            rerun(0, ReplacingSimulation(Some(limit)))
+            rerun(0, ReplacingSimulation(limit))
         }
         (Deciding, RunResult::Inconclusive(real_time)) if run.is_real_time() && CAN_SIMULATE => {
             // A failure on a busy machine may have been a bug, so it takes more to overturn it.
@@ -385,48 +390,52 @@ pub fn next_action(run: &PlannedRun, result: RunResult) -> Result<NextAction> {
             };
             rerun(seeds, StandingIn(real_time))
         }
-        (_, RunResult::Inconclusive(cause)) => bail!("{cause}. {}", cause.advise_staff()),
+        (Deciding, RunResult::Inconclusive(only)) => {
+            leave_open(only.to_string(), &only, &only, only.failure())
+        }
     }
 }
 
-/// Decides a test that has no runs left, and whose run in `real_time` was inconclusive. Its
-/// `simulation` was inconclusive too or, if that is `None`, failed.
-///
-/// # Errors
-/// Fails unless the test reached a limit, and would end in the same way in every regrade.
-fn judge_last_run(
-    test: &GradedTest,
-    real_time: &Inconclusive,
-    simulation: Option<&Inconclusive>,
-) -> Result<NextAction> {
-    use Inconclusive::{PossibleMachineFailure, SimulatorLimit};
-    if let PossibleMachineFailure {
-        failure, obstacle, ..
+/// Decides a test that has no runs left, and whose runs in `real_time` and in `simulation` were
+/// both inconclusive. It stays open unless it reached a limit, and would do so in every regrade.
+fn judge_inconclusive_runs(real_time: &Inconclusive, simulation: &Inconclusive) -> NextAction {
+    let has_given_up = matches!(simulation, Inconclusive::SimulatorLimit { .. });
+    // An endless loop often ends like this.
+    if let Inconclusive::PossibleMachineFailure {
+        failure,
+        obstacle: Obstacle::PolicyLimit,
+        ..
     } = real_time
+        && has_given_up
+        && !simulation.is_caused_by_crashed_servers()
     {
-        let counts = match simulation {
-            None => real_time.has_reached_limit(),
-            // An endless loop often ends like this.
-            Some(limit @ SimulatorLimit { .. }) => {
-                *obstacle == Obstacle::PolicyLimit && !limit.is_caused_by_crashed_servers()
-            }
-            Some(_) => false,
-        };
-        if counts {
-            return Ok(NextAction::Record(Err(failure.clone())));
-        }
+        return NextAction::Record(Err(failure.clone()));
     }
-    match simulation {
-        None => bail!("{real_time}. {}", real_time.advise_staff()),
-        Some(limit @ SimulatorLimit { .. }) => bail!(UngradableTest {
-            problem: test.problem,
-            simulation: limit.clone(),
-            real_time: Some(real_time.clone()),
-        }),
-        Some(simulation) => bail!(
-            "in real time {real_time}, and in simulation {simulation}. {}",
-            simulation.advise_staff()
-        ),
+    let failure = real_time.failure().or(simulation.failure());
+    if has_given_up {
+        let cause = format!("{simulation}, and in real time {real_time}");
+        leave_open(cause, simulation, real_time, failure)
+    } else {
+        let cause = format!("in real time {real_time}, and in simulation {simulation}");
+        leave_open(cause, simulation, simulation, failure)
+    }
+}
+
+/// Leaves a test open, and adds advice to the `cause`. The student may be able to fix the
+/// `student_problem`, and the staff the `staff_problem`.
+fn leave_open(
+    mut cause: String,
+    student_problem: &Inconclusive,
+    staff_problem: &Inconclusive,
+    failure: Option<&Reason>,
+) -> NextAction {
+    if let Some(advice) = student_problem.advise_student() {
+        cause += &format!("\n{advice}");
+    }
+    cause += &format!("\nFor the course staff: {}", staff_problem.advise_staff());
+    NextAction::LeaveOpen {
+        cause,
+        failure: failure.cloned(),
     }
 }
 
@@ -488,18 +497,19 @@ mod tests {
         let (earlier, last) = results.rsplit_once(' ').unwrap_or(("", results));
         for word in earlier.split_whitespace() {
             match next_action(&run, parse_result(word)) {
-                Ok(NextAction::Rerun(next)) if next.is_real_time() != run.is_real_time() => {
+                NextAction::Rerun(next) if next.is_real_time() != run.is_real_time() => {
                     run = next;
                 }
                 other => panic!("{results}: expected a rerun after {word}, got {other:?}"),
             }
         }
         match next_action(&run, parse_result(last)) {
-            Ok(NextAction::Record(Ok(pass))) => format!("points {:?}", pass.notes),
-            Ok(NextAction::Record(Err(_))) => "zero".to_string(),
-            Ok(NextAction::Rerun(next)) => format!("rerun with {} seeds", next.seeds),
-            Ok(NextAction::KeepPass { seeds_passed }) => format!("kept after {seeds_passed} seeds"),
-            Err(error) => format!("no score: {error}"),
+            NextAction::Record(Ok(pass)) => format!("points {:?}", pass.notes),
+            NextAction::Record(Err(_)) => "zero".to_string(),
+            NextAction::RecordWithReview(reason) => format!("review: {}", reason.text),
+            NextAction::Rerun(next) => format!("rerun with {} seeds", next.seeds),
+            NextAction::KeepPass { seeds_passed } => format!("kept after {seeds_passed} seeds"),
+            NextAction::LeaveOpen { cause, .. } => format!("open: {cause}"),
         }
     }
 
@@ -552,9 +562,9 @@ mod tests {
             ("busy pass", "points", "while the machine was busy"),
             ("late pass", "points", "time was short"),
             ("busy gave-up pass", "points", "could not be simulated"),
-            ("busy gave-up busy", "no score", "raft.rs:7 loops"),
+            ("busy gave-up busy", "open", "raft.rs:7 loops"),
             ("busy fail limit", "zero", ""),
-            ("busy late limit", "no score", "--deadline"),
+            ("busy late limit", "open", "--deadline"),
         ];
         assert_outcomes(&sample_run(1), &cases);
         for first in ["busy", "late"] {
@@ -562,11 +572,15 @@ mod tests {
                 for (last, outcome, detail) in [
                     ("pass", "points", ""),
                     ("fail", "zero", ""),
-                    ("busy", "no score", "Regrade on a "),
-                    ("late", "no score", "Regrade on a "),
+                    ("busy", "open", "Regrade on a "),
+                    ("late", "open", "Regrade on a "),
                 ] {
                     let results = format!("{first} {simulation} {last}");
-                    assert_outcomes(&sample_run(1), &[(&results, outcome, detail)]);
+                    let case = match results.as_str() {
+                        "busy fail busy" => (&*results, "review", "wrong value"),
+                        _ => (&*results, outcome, detail),
+                    };
+                    assert_outcomes(&sample_run(1), &[case]);
                 }
             }
         }
@@ -580,11 +594,11 @@ mod tests {
             ("limit pass", "points", "passed in simulation"),
             ("limit fail", "zero", ""),
             ("limit gave-up", "zero", ""),
-            ("limit late", "no score", "--deadline"),
-            ("limit crashed-servers", "no score", "end after `kill`"),
+            ("limit late", "open", "--deadline"),
+            ("limit crashed-servers", "open", "end after `kill`"),
             ("few-threads pass", "points", ""),
             ("few-threads fail", "zero", ""),
-            ("few-threads gave-up", "no score", "Raise the limit"),
+            ("few-threads gave-up", "open", "Raise the limit"),
         ];
         assert_outcomes(&sample_run(1), &cases);
     }
@@ -597,14 +611,14 @@ mod tests {
         };
         let cases = [
             ("fail", "zero", ""),
-            ("busy", "no score", "Regrade on a "),
-            ("late", "no score", "Regrade on a "),
+            ("busy", "open", "Regrade on a "),
+            ("late", "open", "Regrade on a "),
             ("gave-up pass", "points", "could not be simulated"),
             ("gave-up fail", "zero", ""),
             ("gave-up limit", "zero", ""),
-            ("gave-up busy", "no score", "raft.rs:7 loops"),
-            ("gave-up few-threads", "no score", "Raise the limit"),
-            ("crashed-servers limit", "no score", "Raise --memory"),
+            ("gave-up busy", "open", "raft.rs:7 loops"),
+            ("gave-up few-threads", "open", "Raise the limit"),
+            ("crashed-servers limit", "open", "Raise --memory"),
         ];
         assert_outcomes(&run, &cases);
         // The simulator named no line, so the message must not blame a loop.
@@ -617,12 +631,12 @@ mod tests {
         for test in LabPart::Lab2.extra_tests() {
             let run = PlannedRun {
                 test,
-                purpose: RunPurpose::ReplacingSimulation(Some(simulator_limit())),
+                purpose: RunPurpose::ReplacingSimulation(simulator_limit()),
                 ..sample_run(1)
             };
             let action = next_action(&run, RunResult::Failed("too slow".into()));
-            let has_no_score = action.is_err_and(|error| error.is::<UngradableTest>());
-            assert_eq!(has_no_score, test.is_simulated, "{}", test.function);
+            let is_open = matches!(action, NextAction::LeaveOpen { .. });
+            assert_eq!(is_open, test.is_simulated, "{}", test.function);
         }
     }
 
@@ -638,13 +652,17 @@ mod tests {
     }
 
     #[test]
-    fn unfinished_confirming_seeds_cost_no_points() {
+    fn unfinished_confirming_seeds_are_no_failure() {
         let run = PlannedRun {
             seeds: 5,
             purpose: RunPurpose::Confirming,
             ..sample_run(1)
         };
-        let cases = [("late", "kept", "after 2 seeds"), ("gave-up", "points", "")];
+        let cases = [
+            ("late", "kept", "after 2 seeds"),
+            ("gave-up", "open", "could not be simulated"),
+            ("busy", "open", "the machine was busy"),
+        ];
         assert_outcomes(&run, &cases);
     }
 }

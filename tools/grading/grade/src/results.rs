@@ -19,6 +19,9 @@ use serde_json::{Value, json};
 /// record of the request.
 pub const REVIEW_MARKER: &str = "look at how the servers communicate";
 
+/// The phrase with which a test warns that it passed although its check did not finish.
+const UNCHECKED_PASS_MARKER: &str = "counted as passed";
+
 /// Everything that the grader found out about one submission.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct GradingResult {
@@ -35,6 +38,18 @@ pub struct GradingResult {
     pub wastes: Vec<String>,
     /// Why the staff should read the submission. These notes do not affect the score.
     pub review_notes: Vec<String>,
+    /// The tests that could change the score, but have no result. The hunt may be one of them. If
+    /// there are any, the score is provisional, and `grade folder` does not store it.
+    pub open_tests: Vec<OpenTest>,
+}
+
+/// A test that has neither passed nor failed.
+#[derive(Clone, Debug, PartialEq)]
+pub struct OpenTest {
+    /// The test's problem name on Autolab.
+    pub name: String,
+    /// Why it has no result, and what to do. Each line is a clause or a sentence.
+    pub cause: String,
 }
 
 impl GradingResult {
@@ -51,6 +66,12 @@ impl GradingResult {
     /// Returns whether the total is less than the tests are worth.
     pub(crate) fn has_lost_points(&self) -> bool {
         round_points(self.total_points()) < round_points(self.max_points())
+    }
+
+    /// Returns why the test with this `name` is open, or `None` if it is not.
+    pub(crate) fn find_open_cause(&self, name: &str) -> Option<&str> {
+        let open = self.open_tests.iter().find(|test| test.name == name)?;
+        Some(&open.cause)
     }
 
     /// Returns the result of the hunt, unless the hunt was skipped or not requested.
@@ -137,7 +158,7 @@ pub struct Reason {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub line: Option<String>,
     /// Whether an instructor should review the code by hand. This flag is set if the servers do
-    /// not seem to replicate through RPCs.
+    /// not seem to replicate through RPCs, or if a test passed without finishing its check.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub look: bool,
 }
@@ -145,7 +166,7 @@ pub struct Reason {
 impl Reason {
     /// Returns `text` as one line, in which each of its lines is a sentence.
     pub fn single_line_text(&self) -> String {
-        self.text.replace(".\n", "\n").replace('\n', ". ")
+        join_sentences(&self.text)
     }
 
     /// Returns whether the reason is a broken rule for submissions.
@@ -176,10 +197,11 @@ impl Reason {
     }
 
     /// Converts a failure message or a warning from a test process to a [`Reason`]. If the message
-    /// contains [`REVIEW_MARKER`], the reason asks an instructor to review the code by hand.
+    /// contains [`REVIEW_MARKER`] or [`UNCHECKED_PASS_MARKER`], the reason asks an instructor to
+    /// review the code by hand.
     pub(crate) fn from_test_message(message: &str) -> Reason {
         Reason {
-            look: message.contains(REVIEW_MARKER),
+            look: message.contains(REVIEW_MARKER) || message.contains(UNCHECKED_PASS_MARKER),
             output: truncate_failure("", message),
             ..Reason::from(message)
         }
@@ -213,6 +235,11 @@ impl From<rules::Violation> for Reason {
     }
 }
 
+/// Returns `text` as one line, in which each of its lines is a sentence.
+pub(crate) fn join_sentences(text: &str) -> String {
+    text.replace(".\n", "\n").replace('\n', ". ")
+}
+
 /// Rounds to six decimal places, which removes the floating-point error from sums of points.
 pub(crate) fn round_points(points: f64) -> f64 {
     (points * 1e6).round() / 1e6
@@ -238,5 +265,13 @@ mod tests {
         assert!(Reason::from_test_message(&message).look);
         assert!(!Reason::from_test_message("server 2 is slow").look);
         assert!(!Reason::from(message).look);
+    }
+
+    #[test]
+    fn a_linearizability_check_that_times_out_requests_a_review() {
+        let tests = include_str!("../../../../kvraft/tests/test_test.rs");
+        let (_, rest) = tests.split_once("(CheckResult::Unknown, ").unwrap();
+        let warning = rest.split('"').nth(1).unwrap();
+        assert!(Reason::from_test_message(warning).look, "{warning}");
     }
 }

@@ -46,10 +46,28 @@ pub fn truncate_failure(earlier_output: &str, message: &str) -> String {
 
 fn quote_lines(text: &str) -> String {
     let mut quoted = String::new();
-    for line in harness::wrap_message_to(text, harness::GRADED_WIDTH_COLUMNS).lines() {
-        quoted += &format!("    | {line}\n");
+    for line in text.lines() {
+        let wrapped = match is_source_excerpt(line) {
+            true => line.to_string(),
+            false => harness::wrap_message_to(line, harness::GRADED_WIDTH_COLUMNS),
+        };
+        for part in wrapped.split('\n') {
+            quoted += &format!("    | {part}\n");
+        }
     }
     quoted
+}
+
+/// Returns whether `line` is in one of the compiler's excerpts, where wrapping would move the
+/// carets off the code. It then starts with a line number or blanks, and a sign such as `|`.
+fn is_source_excerpt(line: &str) -> bool {
+    let rest = line.trim_start_matches(|c: char| c == ' ' || c.is_ascii_digit());
+    let has_number = line.trim_start().starts_with(|c: char| c.is_ascii_digit());
+    let signs: &[&str] = match has_number {
+        true => &["| ", "+ ", "- ", "~ "],
+        false => &["| "],
+    };
+    signs.iter().any(|sign| rest.starts_with(sign))
 }
 
 /// Masks the control characters in `text` and truncates it to about [`MAX_OUTPUT_BYTES`]. Unlike
@@ -169,6 +187,15 @@ mod tests {
             assert!(line.starts_with("    | ") && line.len() <= 88, "{quoted}");
         }
         assert!(!quoted.contains('\r'));
+    }
+
+    #[test]
+    fn the_compilers_carets_stay_under_the_code() {
+        let code = format!("12 |     let x: u64 = {}wrong;", "1 + ".repeat(25));
+        let carets = format!("   | {}^^^^^ not found in this scope", " ".repeat(117));
+        let quoted = quote_output(&format!("error: {}\n{code}\n{carets}", "long ".repeat(30)));
+        assert_eq!(quoted.lines().count(), 4, "{quoted}");
+        assert!(quoted.ends_with(&format!("    | {code}\n    | {carets}\n")));
     }
 
     #[test]

@@ -1,9 +1,16 @@
 //! Accumulates the results of test runs.
 
 use crate::plan::{PlannedRun, RunPurpose};
-use crate::results::{GradingResult, PassedRun, Reason, TestScore};
+use crate::results::{GradingResult, OpenTest, PassedRun, Reason, TestScore};
 use crate::scoring_policy::{ScoringPolicy, TestPolicy};
 use lab::GradedTest;
+
+/// Why a test is open if the job ended before its last run.
+const OUT_OF_TIME_CAUSE: &str = "time ran out before it had a result\n\
+    For the course staff: Regrade on a less busy machine, or use a longer --deadline.";
+
+/// Introduces the review note that lists the tests which failed three times on a busy machine.
+const BUSY_MACHINE_NOTE: &str = "The machine was busy, but these tests failed in real time, in simulation and in real time again";
 
 /// Collects the test results of one submission while it is being graded.
 #[derive(Clone)]
@@ -16,14 +23,31 @@ pub struct Scoreboard {
 }
 
 impl Scoreboard {
-    /// Returns the name of the first test that still needs a run. There can be no score while such
-    /// a test exists. If the build failed, no test needs a run.
-    pub fn first_undecided_test(&self) -> Option<&'static str> {
-        if self.result.build.is_some() {
-            return None;
-        }
-        let undecided = self.tests.iter().find(|test| !test.is_decided())?;
-        Some(undecided.test.problem)
+    /// Returns the tests that have neither passed nor failed. If the build failed, there are none.
+    fn undecided_tests(&self) -> impl Iterator<Item = &TestProgress> {
+        let is_built = self.result.build.is_none();
+        let tests = self.tests.iter();
+        tests.filter(move |test| is_built && !test.is_decided())
+    }
+
+    /// Returns a test that has no result yet, preferably one whose cause is known.
+    pub fn first_open_test(&self) -> Option<OpenTest> {
+        let tests = self.undecided_tests();
+        let test = tests.min_by_key(|test| test.open_causes.is_empty());
+        let hunt = self.result.open_tests.first().cloned();
+        test.map(TestProgress::to_open_test).or(hunt)
+    }
+
+    /// Returns whether so many runs of some test lack a result that it can no longer pass.
+    pub fn has_test_that_stays_open(&self) -> bool {
+        let mut tests = self.undecided_tests();
+        tests.any(|test| test.open_causes.len() > test.allowed_failures)
+    }
+
+    /// Returns whether any test has finished a run, with or without a result.
+    pub fn has_any_run(&self) -> bool {
+        let mut tests = self.tests.iter();
+        tests.any(|test| !test.runs.is_empty() || !test.open_causes.is_empty())
     }
 
     /// Computes the final scores. If the hunt found a bug, `hunt_penalty` points are deducted.
@@ -32,11 +56,28 @@ impl Scoreboard {
             tests: self.tests.iter().map(TestProgress::policy).collect(),
             hunt_penalty: Some(hunt_penalty),
         };
-        let mut result = self.result;
+        let mut result = self.result.clone();
+        // A test without points cannot change the score, so it does not make that provisional.
+        let counted = |test: &&TestProgress| test.max_points > 0.0 || test.is_gate_test;
+        let open_tests = self.undecided_tests().filter(counted);
+        result
+            .open_tests
+            .extend(open_tests.map(TestProgress::to_open_test));
         result.tests = self.tests.iter().map(TestProgress::outcome).collect();
         let request = self.tests.iter().find_map(TestProgress::review_note);
         result.review_notes.extend(request);
+        result.review_notes.extend(self.busy_machine_note());
         policy.score(result)
+    }
+
+    fn busy_machine_note(&self) -> Option<String> {
+        let mut names = Vec::new();
+        for test in &self.tests {
+            if test.has_failed_on_busy_machine && test.has_failed() {
+                names.push(test.test.problem);
+            }
+        }
+        (!names.is_empty()).then(|| format!("{BUSY_MACHINE_NOTE}: {}", names.join(", ")))
     }
 }
 
@@ -56,6 +97,10 @@ pub struct TestProgress {
     /// The results of the runs that count toward `required_passes`, in the order in which they
     /// ran.
     pub runs: Vec<Result<PassedRun, Reason>>,
+    /// For each run that ended without a result, the cause.
+    pub open_causes: Vec<String>,
+    /// Whether one of `runs` failed although the machine was busy.
+    pub has_failed_on_busy_machine: bool,
     /// The result of simulating the test with further seeds after it has passed (`--seeds`). It is
     /// `None` until those simulations have finished.
     pub confirmation: Option<Result<PassedRun, Reason>>,
@@ -77,6 +122,8 @@ impl TestProgress {
             required_passes: 1,
             allowed_failures: 0,
             runs: Vec::new(),
+            open_causes: Vec::new(),
+            has_failed_on_busy_machine: false,
             confirmation: None,
             confirming_seeds_planned: 0,
             confirming_seeds_done: 0,
@@ -93,6 +140,25 @@ impl TestProgress {
         }
     }
 
+    /// Records that `run` ended without a result. A test that has passed keeps its points.
+    pub fn record_open_run(&mut self, run: &PlannedRun, cause: String) {
+        if run.purpose == RunPurpose::Confirming {
+            let notes = vec![format!("it keeps its points, although {cause}").into()];
+            self.record_run(run, Ok(PassedRun { stats: None, notes }));
+        } else {
+            self.open_causes.push(cause);
+        }
+    }
+
+    /// Says why this undecided test has no result.
+    fn to_open_test(&self) -> OpenTest {
+        let cause = self.open_causes.first();
+        OpenTest {
+            name: self.test.problem.to_string(),
+            cause: cause.map_or(OUT_OF_TIME_CAUSE, String::as_str).to_string(),
+        }
+    }
+
     /// Returns whether `run` is needed to determine this test's result.
     ///
     /// The caller may ask about a run before the earlier runs have happened. The answer then
@@ -101,7 +167,8 @@ impl TestProgress {
         if run.purpose == RunPurpose::Confirming {
             self.has_enough_passes()
         } else {
-            !self.is_decided() && run.attempt < self.required_passes + self.failed_runs()
+            let runs_without_pass = self.failed_runs() + self.open_causes.len();
+            !self.is_decided() && run.attempt < self.required_passes + runs_without_pass
         }
     }
 
@@ -112,6 +179,10 @@ impl TestProgress {
 
     fn has_passed(&self) -> bool {
         self.has_enough_passes() && !matches!(self.confirmation, Some(Err(_)))
+    }
+
+    fn has_failed(&self) -> bool {
+        self.is_decided() && !self.has_passed()
     }
 
     fn has_enough_passes(&self) -> bool {
@@ -163,6 +234,9 @@ impl TestProgress {
 
     /// Returns why the test failed or, if it passed, the most important note about it.
     fn reason(&self) -> Option<Reason> {
+        if !self.is_decided() {
+            return None;
+        }
         if !self.has_passed() {
             let mut results = self.confirmation.iter().chain(&self.runs);
             return results.find_map(|result| result.as_ref().err()).cloned();
@@ -233,12 +307,29 @@ mod tests {
         progress.record_run(&sample_run(0), failed_run());
         assert!(!progress.outcome().has_passed);
         assert!(progress.needs_run(&sample_run(1)));
-        assert_eq!(reason_text(&progress), "it hung");
+        // Without a reason, a gate test that is still open does not count as failed.
+        assert_eq!(progress.reason(), None);
 
         progress.record_run(&sample_run(1), pass_with_note("odd\nmore"));
         assert!(progress.outcome().has_passed);
         assert!(!progress.needs_run(&sample_run(2)));
         assert_eq!(reason_text(&progress), "odd");
+    }
+
+    #[test]
+    fn a_run_without_a_result_neither_fails_a_test_nor_withdraws_its_pass() {
+        let mut progress = new_test_progress(1, 1);
+        progress.record_open_run(&sample_run(0), "it crashed".to_string());
+        assert!(!progress.is_decided());
+        assert!(progress.needs_run(&sample_run(1)));
+
+        progress.record_run(&sample_run(1), Ok(PassedRun::default()));
+        progress.record_open_run(&confirming_run(), "it crashed".to_string());
+        assert!(progress.outcome().has_passed);
+        assert_eq!(
+            reason_text(&progress),
+            "it keeps its points, although it crashed"
+        );
     }
 
     #[test]

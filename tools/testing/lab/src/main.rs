@@ -4,7 +4,8 @@
 //! `lab needs-simulation TARGET` prints "yes" if this system can run a `make` target that uses the
 //! simulator. `lab executable TARGET` reads cargo's JSON messages, and prints the path of the
 //! target's executable. `lab has-service` guesses whether the student has started Lab 3, and prints
-//! "true" or "false". On any error, the message goes to stderr and the exit code is 2.
+//! "true" or "false". `lab handout` prints which handout to pack, "full" or "minimal". On any error,
+//! the message goes to stderr and the exit code is 2.
 #![forbid(unsafe_code)]
 
 use lab::{CargoMessages, LabPart, SIMULATION_NEEDS_LINUX};
@@ -14,7 +15,7 @@ use std::process::ExitCode;
 const USAGE: &str = "\
 usage: lab part|name|handin|tests|hunts|costs LAB
        lab needs-simulation|executable TARGET
-       lab has-service";
+       lab has-service|handout";
 
 /// Whether the simulator supports this platform. This duplicates the condition of `sim::SUPPORTED`,
 /// so that this program does not have to depend on the simulator.
@@ -48,6 +49,10 @@ fn answer_query(query: &str, argument: &str) -> Result<String, Box<dyn Error>> {
     }
     if query == "has-service" {
         return Ok(lab::has_service_code(&lab::workspace_root()?).to_string());
+    }
+    if query == "handout" {
+        let is_minimal = lab::COURSE_HANDOUT == lab::Handout::Minimal;
+        return Ok(if is_minimal { "minimal" } else { "full" }.to_string());
     }
     if query == "executable" {
         let messages = CargoMessages::parse(&std::io::read_to_string(std::io::stdin())?);

@@ -13,10 +13,10 @@ pub const COURSE_HANDOUT: Handout = Handout::NotChosen;
 /// same limit in `checkTimeout`.
 pub const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(120);
 
-/// The default percentage of its points that a submission loses for each day that it is late.
+/// The percentage of its points that a submission loses for each day that it is late.
 pub const LATE_PENALTY_PERCENT_PER_DAY: f64 = 10.0;
 
-/// By default, a submission that is more than this many days late earns no points.
+/// A submission that is more than this many days late earns no points.
 pub const MAX_LATE_DAYS: u32 = 3;
 
 /// A course's choice of handout.

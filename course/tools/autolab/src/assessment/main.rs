@@ -38,10 +38,7 @@ fn main() -> ExitCode {
 fn write_package(options: &Options) -> Result<()> {
     let grading = &options.grading;
     let warnings = preflight::check_tests(&grading.workspace, &[grading.part])?;
-    for line in warnings
-        .into_iter()
-        .chain(grading.describe_remaining_extra_credit())
-    {
+    for line in warnings.into_iter().chain(grading.notes_for_staff()) {
         eprintln!("{line}");
     }
     smoke_test::grade_one_test(options)?;
@@ -56,10 +53,24 @@ fn write_package(options: &Options) -> Result<()> {
          To keep that version after you update Rust, pass --rust-version {version}.",
         options.out.display()
     );
+    let handout = if grading.is_minimal() {
+        "minimal"
+    } else {
+        "full"
+    };
+    println!("It is for students who have the {handout} handout.");
+    if !options.has_late_penalty() {
+        println!(
+            "It has no late penalty. To apply the one that the handout states, add \
+             GRADESCOPE=\"--late-days {}\".",
+            options.late_days()
+        );
+    }
     if !options.gradescope {
         println!(
             "It starts in {} years, so students cannot see it. To release it, set its start, due \
-             and end\ndates in Autolab.",
+             and end\ndates in Autolab. That form drops the seconds, so also set the course's Late \
+             slack to 59.",
             settings::YEARS_UNTIL_START
         );
     }

@@ -137,10 +137,15 @@ impl Options {
         self.late_days.unwrap_or(MAX_LATE_DAYS)
     }
 
+    /// Returns whether late work loses points. On Gradescope, an option has to ask for that.
+    pub fn has_late_penalty(&self) -> bool {
+        !self.gradescope || self.late_percent.is_some() || self.late_days.is_some()
+    }
+
     /// Returns the grader's arguments in a job on Gradescope, which has no late penalty of its own.
     pub fn gradescope_job_args(&self) -> String {
         let mut args = self.job_args();
-        if self.late_percent.is_some() || self.late_days.is_some() {
+        if self.has_late_penalty() {
             args += &format!(" --late-percent={}", self.late_percent());
             args += &format!(" --late-days={}", self.late_days());
         }
@@ -170,6 +175,10 @@ impl Options {
             self.forwarded_args,
             self.grading.release()
         );
+        // A job's workspace does not know the course's handout.
+        if self.grading.is_minimal() && !args.split(' ').any(|arg| arg == "--minimal") {
+            args += " --minimal";
+        }
         if self.grading.hidden_tests().is_some() {
             args += &format!(" --hidden={HIDDEN_TESTS_DIR}");
         }
@@ -178,7 +187,7 @@ impl Options {
 
     /// Returns whether the jobs run `course/grade-with-cargo` instead of the lab's grader.
     pub fn uses_cargo_script(&self) -> bool {
-        self.grade_with_cargo || (self.grading.is_minimal() && !self.gradescope)
+        self.grade_with_cargo
     }
 
     /// Returns the arguments for `grade-with-cargo`. They always include the points, so that the
@@ -199,7 +208,7 @@ impl Options {
         args.filter(|arg| {
             !matches!(
                 arg.split('=').next(),
-                Some("--part" | "--points" | "--minimal")
+                Some("--part" | "--points" | "--minimal" | "--full-handout")
             )
         })
     }
@@ -211,6 +220,10 @@ impl Options {
         self.time_zone()?;
         self.rust_version()?;
         self.grading.validate_minimal()?;
+        ensure!(
+            self.gradescope || !self.grading.is_minimal() || self.handout.is_some(),
+            "the minimal handout's write-up needs --handout FILE"
+        );
         if self.uses_cargo_script() {
             return self.validate_cargo_script_args();
         }
@@ -230,16 +243,10 @@ impl Options {
         );
         let unsupported = self
             .other_grader_args()
-            .find(|arg| !["--require-bonus", "--require-failover"].contains(arg))
-            .or(self.timeout.map(|_| "--timeout"))
-            .or(self.grading.hidden_tests().map(|_| "--hidden"));
+            .find(|arg| !["--require-bonus", "--require-failover"].contains(arg));
         if let Some(option) = unsupported {
-            bail!(
-                "{option} needs the lab's grader, but with MINIMAL=1 or --grade-with-cargo, \
-                 Autolab runs course/grade-with-cargo. Leave out one of the two."
-            );
+            bail!("{option} needs the lab's grader. Leave out either it or --grade-with-cargo.");
         }
-        ensure!(self.handout.is_some(), "--minimal needs --handout FILE");
         let tests = self.grading.selected_tests()?;
         ensure!(
             tests.iter().any(|(_, points)| *points > 0.0),
@@ -326,6 +333,7 @@ pub fn parse_test_command_line(args: &str) -> Options {
     let path = lab::workspace_root().unwrap().join(sample);
     let rubric = grade::Rubric::read(path.to_str().unwrap()).unwrap();
     options.grading = options.grading.with_rubric(rubric);
+    options.grading.course_handout = lab::Handout::NotChosen;
     options
 }
 
@@ -405,6 +413,24 @@ mod tests {
             "--part both --runs 3 --gradescope --timeout 2400",
         ] {
             parse_test_command_line(args).validate().unwrap();
+        }
+    }
+
+    #[test]
+    fn the_job_runs_our_grader_and_names_a_minimal_handout_once() {
+        use lab::Handout::{Minimal, NotChosen};
+        for (course_handout, args, count) in [
+            (NotChosen, "", 0),
+            (NotChosen, "--minimal", 1),
+            (Minimal, "", 1),
+            (Minimal, "--minimal", 1),
+            (Minimal, "--full-handout", 0),
+        ] {
+            let mut options = parse_test_command_line(&format!("--handout lab3.tar {args}"));
+            options.grading.course_handout = course_handout;
+            options.validate().unwrap();
+            assert!(!options.uses_cargo_script());
+            assert_eq!(options.job_args().matches("--minimal").count(), count);
         }
     }
 

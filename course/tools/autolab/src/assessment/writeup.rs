@@ -119,7 +119,7 @@ pub fn describe_full_marks(grading: &grade::Options) -> Result<String> {
     }
 }
 
-/// Replaces the default points in the assignment's "Points" section with the configured ones.
+/// Replaces the assignment's "Points" section with the configured points and late policy.
 fn replace_points_section(markdown: &str, options: &Options) -> Result<String> {
     let (before, rest) = markdown
         .split_once(POINTS_HEADING)
@@ -135,9 +135,10 @@ fn replace_points_section(markdown: &str, options: &Options) -> Result<String> {
         };
         table += &format!("| {} | {points} |\n", test.problem);
     }
+    let late_policy = preflight::describe_late_policy(options.late_percent(), options.late_days());
     Ok(format!(
         "{before}{POINTS_HEADING}\nEach test earns either all of its points or none. {summary}\n\n\
-         {table}{later_sections}"
+         {late_policy}\n\n{table}{later_sections}"
     ))
 }
 
@@ -197,12 +198,17 @@ mod tests {
                 "--part 2A --points 7,2.5",
                 "| 02 election after network failure | 2.5 |",
             ),
+            (
+                "--late-percent 25 --late-days 2",
+                "loses 25% for each day or part of a day, and is not accepted after 2 days.",
+            ),
         ] {
             let options = parse_test_command_line(args);
             let original = read_page(&options, &format!("docs/{}.md", options.lab_name())).unwrap();
             let assignment = replace_points_section(&original, &options).unwrap();
             assert!(assignment.contains(expected), "{assignment}");
             assert!(!assignment.contains("Unless your course"), "{assignment}");
+            assert_eq!(assignment.matches("**Late work**").count(), 1);
 
             // A number of points anywhere else could contradict the configured ones.
             let (before, rest) = assignment.split_once(POINTS_HEADING).unwrap();

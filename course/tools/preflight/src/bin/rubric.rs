@@ -21,7 +21,8 @@ fn update_copies() -> Result<()> {
     let root = lab::workspace_root()?;
     preflight::validate_rubric()?;
     let parts = [LabPart::Lab2, LabPart::Lab2D, LabPart::Lab3];
-    for warning in preflight::check_tests(&root, &parts)? {
+    let warnings = preflight::check_tests(&root, &parts)?;
+    for warning in warnings.into_iter().chain(preflight::check_time_limits()) {
         eprintln!("{warning}");
     }
     let mut is_complete = true;

@@ -95,13 +95,15 @@ impl Builder<'_> {
     /// it cannot include them. It is removed before any of the submission's code runs.
     ///
     /// # Errors
-    /// Any failure counts as the grader's, because students cannot compile these tests themselves.
+    /// No failure counts against the submission, because students cannot compile these tests
+    /// themselves. After the inner error, the other tests can still run. After the outer one, the
+    /// source may not have been removed.
     pub fn build_hidden_tests(
         &self,
         hidden: &HiddenTests,
         binaries: &mut SubmissionBinaries,
         time_left: Duration,
-    ) -> Result<()> {
+    ) -> Result<Result<()>> {
         // The new binary will get the same path as the one with the lab's tests.
         let hidden_binary = binaries.tests.clone();
         binaries.tests.set_extension("lab");
@@ -124,7 +126,7 @@ impl Builder<'_> {
         }
         fs::remove_dir_all(sources_dir).context("cannot remove the hidden tests")?;
         let may_quote_source = self.options.hidden_feedback() == HiddenFeedback::Full;
-        match result? {
+        Ok(result.and_then(|result| match result {
             Ok(_) => {
                 binaries.hidden_tests = Some(hidden_binary);
                 Ok(())
@@ -143,7 +145,7 @@ impl Builder<'_> {
             Err(BuildFailure::Machine { cause, .. }) => {
                 bail!("the hidden tests failed to build, because {cause}. Fix that, and regrade.")
             }
-        }
+        }))
     }
 
     /// Checks that the starter code builds, which shows that the machine and the toolchain work.

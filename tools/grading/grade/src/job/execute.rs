@@ -17,7 +17,7 @@ use crate::results::{PassedRun, Reason};
 use crate::runner::{MIN_REAL_TIME_THREAD_LIMIT, TestOutput, TestRunner, passed_run_with_notes};
 use crate::sanitize::{quote_failure, quote_output, summarize_line, truncate_failure};
 use crate::time_budget;
-use anyhow::{Context, Result};
+use anyhow::Result;
 use harness::{CAN_SIMULATE, Failure, FailureKind, TestFailure, TestPass};
 use lab::{GradedTest, STUDENT_FILES};
 use std::collections::VecDeque;
@@ -47,46 +47,119 @@ impl GradingJob {
 
         let mut current_heading = String::new();
         while let Some(run) = queue.pop_front() {
-            if !self.is_run_needed(&run) {
-                continue;
+            if self.cannot_give_score() {
+                break;
             }
+            let binary = match is_hidden_test(run.test) {
+                true => binaries.hidden_tests.as_ref(),
+                false => Some(&binaries.tests),
+            };
+            let Some(binary) = binary.filter(|_| self.is_run_needed(&run)) else {
+                continue;
+            };
             let heading = self.stage_heading_for_run(&run);
             if heading != current_heading {
                 self.print_stage_heading(&heading);
                 current_heading = heading;
             }
-            let test = run.test;
             let budget = self.time_budget_for(&run, &queue);
-            let binary = match &binaries.hidden_tests {
-                Some(binary) if is_hidden_test(test) => binary,
-                _ => &binaries.tests,
+            let result = self.execute_run(&self.runner_for(binary), &run, budget, job_monitor);
+            ensure_output_was_written()?;
+            let mut action = match result {
+                Ok(result) => next_action(&run, result),
+                Err(error) => {
+                    print_line("no result");
+                    NextAction::LeaveOpen {
+                        cause: self.describe_own_failure(&error),
+                        failure: None,
+                    }
+                }
             };
-            let result = self.execute_run(&self.runner_for(binary), &run, budget, job_monitor)?;
-            let action = next_action(&run, result)
-                .with_context(|| format!("{:?} has no result", test.problem))?;
-            match action {
-                NextAction::Record(mut result) => {
-                    if let (Err(reason), Some(cause)) = (&mut result, &thread_limit)
-                        && !run.is_real_time()
-                    {
-                        reason.output += &format!("\nnote: it was simulated, because {cause}");
-                    }
-                    self.scoreboard.lock().tests[run.test_index].record_run(&run, result);
-                }
-                NextAction::KeepPass { seeds_passed } => {
-                    let progress = &mut self.scoreboard.lock().tests[run.test_index];
-                    progress.confirming_seeds_done = seeds_passed;
-                }
-                NextAction::Rerun(replacement) => {
-                    // The simulator would probably give up on later tests too.
-                    if run.purpose == RunPurpose::Deciding && replacement.is_real_time() {
-                        self.switch_queue_to_real_time(&mut queue, test);
-                    }
-                    queue.push_front(replacement);
-                }
+            if let (NextAction::Record(Err(reason)), Some(cause)) = (&mut action, &thread_limit)
+                && !run.is_real_time()
+            {
+                reason.output += &format!("\nnote: it was simulated, because {cause}");
             }
+            self.take_action(&run, action, &mut queue);
         }
         Ok(())
+    }
+
+    /// Takes the `action` that follows `run`. Of a test's failures, this prints only the one that
+    /// the test ends with.
+    fn take_action(&self, run: &PlannedRun, action: NextAction, queue: &mut VecDeque<PlannedRun>) {
+        let mut scoreboard = self.scoreboard.lock();
+        let progress = &mut scoreboard.tests[run.test_index];
+        let is_for_review = matches!(action, NextAction::RecordWithReview(_));
+        let failure = match action {
+            NextAction::Record(result) => {
+                progress.record_run(run, result.clone());
+                result.err()
+            }
+            NextAction::RecordWithReview(failure) => {
+                progress.record_run(run, Err(failure.clone()));
+                progress.has_failed_on_busy_machine = true;
+                Some(failure)
+            }
+            NextAction::LeaveOpen { cause, failure } => {
+                progress.record_open_run(run, cause);
+                failure
+            }
+            NextAction::KeepPass { seeds_passed } => {
+                progress.confirming_seeds_done = seeds_passed;
+                None
+            }
+            NextAction::Rerun(replacement) => {
+                self.queue_rerun(run, replacement, queue);
+                None
+            }
+        };
+        // The watchdog locks stdout first, and then the scoreboard.
+        drop(scoreboard);
+        if is_for_review {
+            print_line("It has failed three times. This is its failure in simulation:");
+        }
+        if let Some(failure) = &failure {
+            self.print_failure(run.test, failure);
+        }
+    }
+
+    /// Adds the `replacement` for an inconclusive `run` to the `queue`.
+    fn queue_rerun(
+        &self,
+        run: &PlannedRun,
+        replacement: PlannedRun,
+        queue: &mut VecDeque<PlannedRun>,
+    ) {
+        // The simulator would probably give up on later tests too.
+        if run.purpose == RunPurpose::Deciding && replacement.is_real_time() {
+            self.switch_queue_to_real_time(queue, run.test);
+        }
+        if self.options.deadline.is_none() {
+            *self.deadline.lock() += replacement.reserved_time();
+        }
+        // A test that has failed in simulation waits until each other test has had its run.
+        let mut position = 0;
+        if replacement.is_recheck() {
+            let is_in_same_round = |other: &&PlannedRun| {
+                other.purpose != RunPurpose::Confirming && other.attempt <= run.attempt
+            };
+            position = queue.iter().take_while(is_in_same_round).count();
+        }
+        queue.insert(position, replacement);
+    }
+
+    /// Prints a `failure` of `test`, and how to replay it if it was simulated.
+    fn print_failure(&self, test: &GradedTest, failure: &Reason) {
+        print_text(&quote_failure(&failure.output));
+        // Students cannot replay a test that they do not have.
+        if let Some(seed) = reproduce::find_seed(failure).filter(|_| !is_hidden_test(test)) {
+            print_text(&reproduce::failed_seed_instructions(
+                &self.options,
+                test.function,
+                seed,
+            ));
+        }
     }
 
     fn is_run_needed(&self, run: &PlannedRun) -> bool {
@@ -164,11 +237,14 @@ impl GradingJob {
         let mut deciding_reserve = Duration::ZERO;
         let mut confirming_reserve = Duration::ZERO;
         let mut repetition_reserve = Duration::ZERO;
+        let is_repetition = |later: &PlannedRun| {
+            later.attempt > run.attempt || (later.is_recheck() && !run.is_recheck())
+        };
         for later in later_runs {
             let reserve = later.reserved_time();
             if later.purpose == RunPurpose::Confirming {
                 confirming_reserve += reserve;
-            } else if self.is_run_needed(later) && later.attempt > run.attempt {
+            } else if self.is_run_needed(later) && is_repetition(later) {
                 repetition_reserve += reserve;
             } else if self.is_run_needed(later) {
                 deciding_reserve += reserve;
@@ -212,6 +288,7 @@ impl GradingJob {
             }
             _ if !run.is_real_time() => format!("{name}, simulated"),
             RunPurpose::ReplacingSimulation(_) => format!("{name}, in real time instead"),
+            RunPurpose::Rechecking { .. } => format!("{name}, in real time again"),
             _ => name.to_string(),
         };
         print_text(&(wrap(&format!("{label} ...")) + " "));
@@ -282,7 +359,7 @@ impl GradingJob {
         Ok(RunResult::Passed(combined))
     }
 
-    /// Prints why the test failed when it was simulated with `seed`. Returns a failure, or an
+    /// Prints that the test failed when it was simulated with `seed`. Returns a failure, or an
     /// inconclusive result if the machine or the simulator may be to blame.
     fn report_failed_seed(
         &self,
@@ -309,7 +386,6 @@ impl GradingJob {
             "FAILED"
         };
         print_line(&format!("{verdict} with seed {seed}"));
-        print_text(&quote_failure(&reason.output));
         if let Some(cause) = machine_cause {
             return RunResult::Inconclusive(Inconclusive::PossibleMachineFailure {
                 failure: reason,
@@ -318,6 +394,7 @@ impl GradingJob {
             });
         }
         if is_simulator_limit {
+            print_text(&quote_failure(&reason.output));
             let cause = reason.text.lines().next().unwrap_or_default().to_string();
             let line = find_solution_line(&failure.to_string())
                 .filter(|_| may_show_messages(&self.options, test))
@@ -328,14 +405,6 @@ impl GradingJob {
                 line,
                 is_caused_by_crashed_servers,
             });
-        }
-        // Students cannot replay a test that they do not have.
-        if !is_hidden_test(test) {
-            print_text(&reproduce::failed_seed_instructions(
-                &self.options,
-                test.function,
-                seed,
-            ));
         }
         // The class report skips this prefix when it groups similar failures.
         reason.text = format!("simulated with seed {seed}: {}", reason.text);
@@ -439,7 +508,6 @@ fn run_in_real_time(
     let limit = reached.filter(|_| machine_cause.is_none());
     let reason = explain_failure(runner.options, test, failure, &finished, limit);
     print_line("FAILED");
-    print_text(&quote_failure(&reason.output));
 
     let limit = reached.map(|limit| describe_limit(limit, procfs::process_limit()));
     let quota = monitor.has_used_up_quota().then(|| {

@@ -3,14 +3,16 @@
 
 use super::gradescope_metadata::Metadata;
 use super::reproduce::find_repeat_command;
-use super::table::{format_score_table, format_score_table_without_total};
+use super::table::{
+    describe_extra_credit, describe_provisional_score, format_score_table,
+    format_score_table_without_total,
+};
 use crate::hidden_tests::{HiddenFeedback, is_hidden_problem};
 use crate::options::{Options, parse_percentage};
 use crate::results::{GradingResult, points_to_json};
 use crate::sanitize::{quote_output, truncate_output};
 use anyhow::Result;
 use clap::Args;
-use handin::write_atomically;
 use lab::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
 use serde_json::json;
 use std::fs;
@@ -45,6 +47,8 @@ pub(super) struct Presentation {
     pub delays_hidden_results: bool,
     /// The note about the copies of the lab that were not graded, which starts the feedback.
     pub other_copies_note: Option<String>,
+    /// The sentence that says what full marks are, if some points are extra credit.
+    pub extra_credit_note: Option<String>,
 }
 
 #[derive(Debug, PartialEq)]
@@ -54,15 +58,6 @@ pub(super) struct LatePenalty {
 }
 
 impl GradescopeOptions {
-    /// Leaves `message` in `no-score.json`, which `run_autograder` shows to the student.
-    pub fn explain_missing_score(&self, message: &str) {
-        if let Some(path) = &self.results_file {
-            let results = json!({ "score": 0, "output": message, "output_format": "text" });
-            // Without this file, the script shows a general message.
-            let _ = write_atomically(&path.with_file_name("no-score.json"), results.to_string());
-        }
-    }
-
     /// Returns `None` if there is no late policy, or if the submission is on time.
     fn late_penalty(&self, metadata: &Metadata) -> Result<Option<LatePenalty>> {
         if self.late_percent.is_none() && self.late_days.is_none() {
@@ -88,8 +83,11 @@ pub fn write_results_file(
     other_copies_note: Option<&str>,
 ) -> Result<()> {
     let metadata = Metadata::read(path);
+    let scale = gradescope_points_per_lab_point(&metadata, result, options);
+    let needs_all_points = scale == 1.0 && metadata.total_points() == Some(result.max_points());
     let presentation = Presentation {
-        scale: gradescope_points_per_lab_point(&metadata, result, options),
+        scale,
+        extra_credit_note: describe_extra_credit(options).filter(|_| !needs_all_points),
         late_penalty: gradescope.late_penalty(&metadata)?,
         delays_hidden_results: options.hidden_feedback() == HiddenFeedback::AfterDueDate,
         other_copies_note: other_copies_note.map(String::from),
@@ -139,7 +137,9 @@ pub(super) fn format_results_json(
         let mut output = match &test.reason {
             Some(note) if test.has_passed => note.single_line_text(),
             Some(failure) => truncate_output(&failure.output),
-            None => String::new(),
+            None => (result.find_open_cause(&test.name))
+                .map(|cause| format!("This test is still open: {cause}"))
+                .unwrap_or_default(),
         };
         if let Some(command) = find_repeat_command(test, options) {
             output += &format!("\n\nTo repeat this test, run:\n  {command}");
@@ -163,11 +163,19 @@ pub(super) fn format_results_json(
         }));
     }
 
+    let mut shown = result.clone();
+    shown.tests.retain(|test| !is_delayed(&test.name));
+    shown.open_tests.retain(|test| !is_delayed(&test.name));
+    let is_secret = |note: &String| {
+        result
+            .tests
+            .iter()
+            .any(|test| is_delayed(&test.name) && note.contains(&test.name))
+    };
+    shown.review_notes.retain(|note| !is_secret(note));
     let mut output = match &result.build {
         Some(failure) => quote_output(&failure.output),
         None if presentation.delays_hidden_results => {
-            let mut shown = result.clone();
-            shown.tests.retain(|test| !is_delayed(&test.name));
             format_score_table_without_total(&shown)
                 + "The hidden tests and the total are shown after the due date.\n"
         }
@@ -179,6 +187,12 @@ pub(super) fn format_results_json(
     };
     if let Some(note) = &presentation.other_copies_note {
         output = format!("{}\n\n{output}", harness::wrap_message(note));
+    }
+    if let Some(notice) = describe_provisional_score(&shown) {
+        output = format!("{notice}\n{output}");
+    }
+    if let Some(note) = presentation.extra_credit_note.as_ref() {
+        output += &format!("{note}\n");
     }
     if scale != 1.0 {
         let points = scaled(1.0);

@@ -35,7 +35,7 @@ pub fn find_repeat_command(score: &TestScore, options: &Options) -> Option<Strin
 }
 
 /// Returns the seed of a simulated `failure`. Stored results have it only in their text.
-fn find_seed(failure: &Reason) -> Option<u64> {
+pub fn find_seed(failure: &Reason) -> Option<u64> {
     let rest = failure.text.strip_prefix("simulated with seed ")?;
     rest.split_once(':')?.0.parse().ok()
 }

@@ -2,11 +2,14 @@
 
 use super::reproduce::list_repeat_commands;
 use crate::console::wrap;
-use crate::options::Options;
+use crate::options::{HUNT_STAGE, Options};
 use crate::results::{GradingResult, HuntResult, TestScore, points_to_json, round_points};
 
 /// The start of a line about the submission's efficiency.
 const COST_PREFIX: &str = "cost (not graded): ";
+
+/// The table's entry for a test without a result.
+const OPEN_STATUS: &str = "open";
 
 const COLUMN_TITLES: [&str; 6] = ["test", "result", "seconds", "RPCs", "operations", "points"];
 
@@ -21,8 +24,12 @@ fn format_row(cells: [&str; 6], details: &str) -> String {
     text
 }
 
-fn format_test_row(test: &TestScore) -> String {
-    let status = format_status(test);
+/// `open_cause` says why the test has no result, if it has none.
+fn format_test_row(test: &TestScore, open_cause: Option<&str>) -> String {
+    let status = match open_cause {
+        Some(_) => OPEN_STATUS.to_string(),
+        None => format_status(test),
+    };
     let [seconds, rpcs, operations] = match test.figures {
         Some(stats) => [
             format!("{:.1}", stats.seconds),
@@ -36,13 +43,15 @@ fn format_test_row(test: &TestScore) -> String {
         None => "gate".into(),
     };
     // If the build failed, tests have no reason. That failure is printed once, above the table.
-    let details = test.reason.as_ref().map_or("", |reason| &reason.text);
+    let reason = test.reason.as_ref().map_or("", |reason| &reason.text);
+    let details = open_cause.unwrap_or(reason);
     let cells = [&*test.name, &status, &seconds, &rpcs, &operations, &points];
     format_row(cells, details)
 }
 
-fn format_hunt_row(hunt: &HuntResult) -> String {
+fn format_hunt_row(hunt: &HuntResult, is_open: bool) -> String {
     let (status, seconds) = match (hunt.seconds, &hunt.bug) {
+        _ if is_open => (OPEN_STATUS, String::new()),
         (None, _) => ("-", String::new()),
         (Some(seconds), Some(_)) => ("FAIL", format!("{seconds:.1}")),
         (Some(seconds), None) => ("pass", format!("{seconds:.1}")),
@@ -50,17 +59,17 @@ fn format_hunt_row(hunt: &HuntResult) -> String {
     let points = points_to_json(-hunt.taken).to_string();
     let bug = hunt.bug.as_ref().map_or("", |bug| &bug.text);
     let details = format!("{}\n{bug}", hunt.summary);
-    format_row(["hunt", status, &seconds, "", "", &points], &details)
+    format_row([HUNT_STAGE, status, &seconds, "", "", &points], &details)
 }
 
 /// Returns a table with a row for each test and for the hunt.
 pub fn format_score_table_without_total(result: &GradingResult) -> String {
     let mut text = format_row(COLUMN_TITLES, "");
     for test in &result.tests {
-        text += &format_test_row(test);
+        text += &format_test_row(test, result.find_open_cause(&test.name));
     }
     if let Some(hunt) = &result.hunt {
-        text += &format_hunt_row(hunt);
+        text += &format_hunt_row(hunt, result.find_open_cause(HUNT_STAGE).is_some());
     }
     for note in &result.review_notes {
         text += &format!("needs review: {note}\n");
@@ -106,6 +115,20 @@ pub fn format_feedback(result: &GradingResult, options: &Options) -> String {
     text + &list_repeat_commands(result, options)
 }
 
+/// Returns the paragraph that starts the feedback if some tests have no result.
+pub fn describe_provisional_score(result: &GradingResult) -> Option<String> {
+    if result.open_tests.is_empty() {
+        return None;
+    }
+    let mut text = "This score is provisional, because these tests are still open:\n".to_string();
+    for test in &result.open_tests {
+        text += &format!("  {}\n", test.name);
+    }
+    text += "An open test has no result, so it has neither earned nor lost its points. The table \
+             of\ntests gives the cause. Submit again, or ask the course staff to regrade.\n";
+    Some(text)
+}
+
 /// Returns a sentence that says how many of the tests' points are extra credit, if any are.
 pub fn describe_extra_credit(options: &Options) -> Option<String> {
     let full_marks = options.max_regular_points().ok()?;
@@ -145,9 +168,8 @@ pub fn remove_score_table(output: &str) -> String {
 }
 
 fn is_failed_gate(test: &TestScore) -> bool {
-    let [total_runs, _] = test.runs;
     let is_gate_test = test.score.is_none();
-    is_gate_test && total_runs > 0 && !test.has_passed
+    is_gate_test && test.reason.is_some() && !test.has_passed
 }
 
 /// Returns "pass", "FAIL", or "-" if the test did not run. If it ran more than once, adds how many

@@ -2,7 +2,10 @@
 
 use super::gradescope::{LatePenalty, Presentation, format_results_json};
 use super::reproduce::{failed_seed_instructions, hunt_failure_instructions};
-use super::table::{format_feedback, format_score_table, remove_score_table, remove_total};
+use super::table::{
+    describe_provisional_score, format_feedback, format_score_table, remove_score_table,
+    remove_total,
+};
 use crate::hunt_stage::summarize_search;
 use crate::options::parse_test_command_line;
 use crate::results::{GradingResult, HuntResult, PassedRun, Reason};
@@ -52,7 +55,7 @@ fn build_failure_result() -> GradingResult {
         test.runs.clear();
     }
     scoreboard.result.build = Some("no\nwhy".into());
-    assert_eq!(scoreboard.first_undecided_test(), None);
+    assert_eq!(scoreboard.first_open_test(), None);
     scoreboard.into_result(HUNT_PENALTY_POINTS)
 }
 
@@ -114,6 +117,7 @@ fn gradescope_results(result: &GradingResult, scale: f64) -> Value {
         late_penalty: None,
         delays_hidden_results: false,
         other_copies_note: None,
+        extra_credit_note: None,
     };
     to_gradescope(result, &presentation)
 }
@@ -122,6 +126,7 @@ fn gradescope_results(result: &GradingResult, scale: f64) -> Value {
 fn gradescope_deducts_for_lateness_and_can_delay_hidden_results() {
     let mut result = sample_result();
     result.tests[0].name = "hidden secret".to_string();
+    result.review_notes = vec!["hidden secret: no RPCs".to_string()];
     let presentation = Presentation {
         scale: 2.0,
         late_penalty: Some(LatePenalty {
@@ -130,6 +135,7 @@ fn gradescope_deducts_for_lateness_and_can_delay_hidden_results() {
         }),
         delays_hidden_results: true,
         other_copies_note: None,
+        extra_credit_note: Some("Full marks are 5 points.".to_string()),
     };
     let json = to_gradescope(&result, &presentation);
     assert_eq!(json["score"].as_f64(), Some(result.total_points()));
@@ -137,6 +143,7 @@ fn gradescope_deducts_for_lateness_and_can_delay_hidden_results() {
     assert_eq!(json["tests"][1]["visibility"], "visible");
     let output = json["output"].as_str().unwrap();
     assert!(output.contains("1 day late, which costs 50%"), "{output}");
+    assert!(output.contains("Full marks are 5 points."), "{output}");
     let total = format!(" of {} points", result.max_points());
     assert!(
         !output.contains("secret") && !output.contains(&total),
@@ -232,12 +239,10 @@ fn a_gate_test_has_no_score_and_zeroes_the_total_if_it_fails() {
         (Err("it hung".into()), 0, failure_ending),
     ] {
         let mut scoreboard = sample_scoreboard();
-        assert_eq!(scoreboard.first_undecided_test(), None);
+        assert_eq!(scoreboard.first_open_test(), None);
         scoreboard.tests.push(undecided_gate_test());
-        assert_eq!(
-            scoreboard.first_undecided_test(),
-            Some("x1 append outlives its leader")
-        );
+        let open = scoreboard.first_open_test().unwrap();
+        assert_eq!(open.name, "x1 append outlives its leader");
 
         scoreboard.tests[2].runs.push(gate_result);
         let result = scoreboard.into_result(HUNT_PENALTY_POINTS);
@@ -250,6 +255,59 @@ fn a_gate_test_has_no_score_and_zeroes_the_total_if_it_fails() {
         assert!(table.contains(" gate\n"), "{table}");
         assert!(table.ends_with(table_ending), "{table}");
     }
+}
+
+#[test]
+fn an_open_test_makes_the_score_provisional_and_leaves_the_other_points() {
+    let mut scoreboard = sample_scoreboard();
+    scoreboard.tests[1].runs.clear();
+    scoreboard.tests[1].open_causes = vec!["it crashed twice".to_string()];
+    let mut gate = undecided_gate_test();
+    gate.allowed_failures = 1;
+    gate.runs.push(Err("it hung".into()));
+    scoreboard.tests.push(gate);
+    let result = scoreboard.into_result(HUNT_PENALTY_POINTS);
+    assert_eq!(
+        result.to_scores_json(),
+        r#"{"scores":{"01 one client":5,"10 restarts one client":0}}"#
+    );
+    let results = gradescope_results(&result, 1.0);
+    assert_eq!(results["score"], 5);
+    assert_eq!(
+        results["tests"][1]["output"],
+        "This test is still open: it crashed twice"
+    );
+    let output = results["output"].as_str().unwrap();
+    let start = "This score is provisional, because these tests are still open:\n  \
+                 10 restarts one client\n  x1 append outlives its leader\n";
+    assert!(output.starts_with(start), "{output}");
+    assert!(output.contains(" open  "), "{output}");
+    assert!(
+        !output.contains("FAIL") && !output.contains("zero"),
+        "{output}"
+    );
+}
+
+#[test]
+fn an_open_test_without_points_leaves_the_score_final() {
+    let mut scoreboard = sample_scoreboard();
+    let test = &LabPart::Lab3A.extra_tests()[0];
+    scoreboard.tests.push(TestProgress::new(test, 0.0));
+    let result = scoreboard.into_result(HUNT_PENALTY_POINTS);
+    assert_eq!(describe_provisional_score(&result), None);
+}
+
+#[test]
+fn only_a_test_that_failed_in_the_end_gets_the_note_about_a_busy_machine() {
+    let mut scoreboard = sample_scoreboard();
+    for test in &mut scoreboard.tests {
+        test.has_failed_on_busy_machine = true;
+    }
+    let result = scoreboard.into_result(HUNT_PENALTY_POINTS);
+    let [note] = &parse_back(&result).review_notes[..] else {
+        panic!("{:?}", result.review_notes);
+    };
+    assert!(note.ends_with("again: 10 restarts one client"), "{note}");
 }
 
 #[test]
