@@ -3,8 +3,9 @@
     inject.py GRADER SUBMISSION CACHE [STAGE:FAULT...]
 
 The script waits until the grader has started a process of the stage, stops that process, applies
-the fault, and lets the process continue. The grader must then exit with code 1 and print no score.
-If the stage can survive the fault, the full score is also accepted.
+the fault, and lets the process continue. The grader must then exit with code 1 and print no score,
+or with code 3 and a provisional score. A fault in the hunt must leave the test's points. If the
+stage can survive the fault, the full score is also accepted.
 
 It must run as root in a mount namespace of its own, as the checks in this folder arrange.
 """
@@ -227,7 +228,11 @@ def check_pair(command: list[str], stage: str, fault: str) -> bool:
         is_right, outcome = False, "the stage was never reached"
     elif score is None:
         outcome = output.splitlines()[-1]
-        is_right = exit_code == 1 and (fault != "full-disk" or "MiB free" in outcome)
+        is_explained = fault != "full-disk" or "MiB free" in outcome
+        is_right = exit_code == 1 and is_explained and stage != "hunt"
+    elif "This score is provisional" in output:
+        is_right = exit_code == 3 and score == (FULL_SCORE if stage == "hunt" else 0)
+        outcome = f"{score:g} points for now"
     else:
         is_right = exit_code == 0 and score == FULL_SCORE and fault in SURVIVABLE_FAULTS
         outcome = f"{score:g} of {FULL_SCORE} points"

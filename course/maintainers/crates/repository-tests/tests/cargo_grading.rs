@@ -27,7 +27,7 @@ fn both_graders_blame_a_submission_at_the_same_number_of_threads() {
 #[test]
 fn the_manual_prescribes_enough_processes_for_two_jobs() {
     let share: usize = read_setting("THREAD_SHARE").parse().unwrap();
-    let manual = read_file("course/docs/autograders.md");
+    let manual = read_file("course/docs/cargo-grading.md");
     assert!(manual.contains(&format!("LIMIT={} ", 2 * share)));
 }
 

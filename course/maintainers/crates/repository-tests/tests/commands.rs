@@ -4,10 +4,12 @@
 use repository_tests::{assert_no_problems, read_file, tracked_files};
 use std::collections::BTreeSet;
 
-const PAGES_WITH_COMMANDS: [&str; 9] = [
+const PAGES_WITH_COMMANDS: [&str; 11] = [
     "README.md",
     "course/README.md",
+    "course/docs/adapting.md",
     "course/docs/autograders.md",
+    "course/docs/cargo-grading.md",
     "course/docs/class.md",
     "course/docs/grading-policies.md",
     "course/docs/hidden-tests.md",
