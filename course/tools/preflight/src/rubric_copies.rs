@@ -69,7 +69,7 @@ pub fn validate_rubric() -> Result<()> {
     Ok(())
 }
 
-/// Returns a warning if a time limit is too short for the slowest design that is known to be correct.
+/// Returns a warning if a time limit is too short for the slowest known correct design.
 pub fn check_time_limits() -> Option<String> {
     describe_short_limits(all_tests())
 }

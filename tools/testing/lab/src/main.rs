@@ -4,8 +4,8 @@
 //! `lab needs-simulation TARGET` prints "yes" if this system can run a `make` target that uses the
 //! simulator. `lab executable TARGET` reads cargo's JSON messages, and prints the path of the
 //! target's executable. `lab has-service` guesses whether the student has started Lab 3, and prints
-//! "true" or "false". `lab handout` prints which handout to pack, "full" or "minimal". On any error,
-//! the message goes to stderr and the exit code is 2.
+//! "true" or "false". `lab handout` prints which handout to pack, "full" or "minimal". On any
+//! error, the message goes to stderr and the exit code is 2.
 #![forbid(unsafe_code)]
 
 use lab::{CargoMessages, LabPart, SIMULATION_NEEDS_LINUX};
