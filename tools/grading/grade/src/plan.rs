@@ -20,6 +20,7 @@ use crate::results::{PassedRun, Reason};
 use crate::time_budget;
 use harness::CAN_SIMULATE;
 use lab::GradedTest;
+use std::collections::VecDeque;
 use std::fmt;
 use std::time::Duration;
 
@@ -45,8 +46,12 @@ impl PlannedRun {
         self.seeds == 0
     }
 
-    pub fn is_recheck(&self) -> bool {
-        matches!(self.purpose, RunPurpose::Rechecking { .. })
+    /// Returns whether this run is in real time, and follows a simulation of its test.
+    pub fn follows_simulation(&self) -> bool {
+        matches!(
+            self.purpose,
+            RunPurpose::ReplacingSimulation(_) | RunPurpose::Rechecking { .. }
+        )
     }
 
     /// Changes a run from real time to simulation. It gets one seed, because more would be stricter
@@ -301,6 +306,21 @@ pub fn plan_runs(options: &Options, tests: &[(&'static GradedTest, f64)]) -> Vec
         }
     }
     plan
+}
+
+/// Adds the `replacement` for an inconclusive `run` to the `queue`.
+///
+/// It usually comes next. But a test's third run waits until each other test has had its turn, so
+/// that a test that keeps hanging cannot use up the time of one that would pass.
+pub fn insert_rerun(queue: &mut VecDeque<PlannedRun>, run: &PlannedRun, replacement: PlannedRun) {
+    let is_in_same_round = |other: &&PlannedRun| {
+        other.purpose != RunPurpose::Confirming && other.attempt <= run.attempt
+    };
+    let position = match run.purpose {
+        RunPurpose::StandingIn(_) => queue.iter().take_while(is_in_same_round).count(),
+        _ => 0,
+    };
+    queue.insert(position, replacement);
 }
 
 /// Decides how to proceed after `run` finished with `result`.
@@ -601,6 +621,25 @@ mod tests {
             ("few-threads gave-up", "open", "Raise the limit"),
         ];
         assert_outcomes(&sample_run(1), &cases);
+    }
+
+    #[test]
+    #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
+    fn a_third_run_waits_for_the_other_tests_but_not_for_repetitions() {
+        let options = parse_test_command_line("--tests 13,14 --runs 2 --seeds 1");
+        for simulation in ["fail", "gave-up"] {
+            let mut queue = VecDeque::from(plan_runs(&options, &options.selected_tests().unwrap()));
+            for word in ["busy", simulation] {
+                let run = queue.pop_front().unwrap();
+                assert_eq!(run.test_index, 0);
+                let NextAction::Rerun(next) = next_action(&run, parse_result(word)) else {
+                    panic!("expected a rerun after {word}");
+                };
+                insert_rerun(&mut queue, &run, next);
+            }
+            let order = queue.iter().map(|run| (run.test_index, run.attempt));
+            assert_eq!(Vec::from_iter(order.take(3)), [(1, 0), (0, 0), (0, 1)]);
+        }
     }
 
     #[test]

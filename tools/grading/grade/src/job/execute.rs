@@ -8,7 +8,8 @@ use crate::hidden_tests::{HiddenFeedback, is_hidden_test};
 use crate::options::{AMPLE_THREAD_LIMIT, Clock, Options};
 use crate::pause_monitor::PauseMonitor;
 use crate::plan::{
-    Inconclusive, NextAction, Obstacle, PlannedRun, RunPurpose, RunResult, next_action,
+    Inconclusive, NextAction, Obstacle, PlannedRun, RunPurpose, RunResult, insert_rerun,
+    next_action,
 };
 use crate::procfs;
 use crate::reached_limit::ReachedLimit;
@@ -135,18 +136,11 @@ impl GradingJob {
         if run.purpose == RunPurpose::Deciding && replacement.is_real_time() {
             self.switch_queue_to_real_time(queue, run.test);
         }
+        // A rerun takes no time from other tests, unless the job must meet a fixed deadline.
         if self.options.deadline.is_none() {
             *self.deadline.lock() += replacement.reserved_time();
         }
-        // A test that has failed in simulation waits until each other test has had its run.
-        let mut position = 0;
-        if replacement.is_recheck() {
-            let is_in_same_round = |other: &&PlannedRun| {
-                other.purpose != RunPurpose::Confirming && other.attempt <= run.attempt
-            };
-            position = queue.iter().take_while(is_in_same_round).count();
-        }
-        queue.insert(position, replacement);
+        insert_rerun(queue, run, replacement);
     }
 
     /// Prints a `failure` of `test`, and how to replay it if it was simulated.
@@ -238,7 +232,7 @@ impl GradingJob {
         let mut confirming_reserve = Duration::ZERO;
         let mut repetition_reserve = Duration::ZERO;
         let is_repetition = |later: &PlannedRun| {
-            later.attempt > run.attempt || (later.is_recheck() && !run.is_recheck())
+            later.attempt > run.attempt || (later.follows_simulation() && !run.follows_simulation())
         };
         for later in later_runs {
             let reserve = later.reserved_time();
