@@ -18,7 +18,8 @@ pub struct Arguments {
     /// Submitty.
     pub folder: PathBuf,
     /// The folder for the ledger, your corrections, the grades and the feedback. It remembers
-    /// the roster, the column, the scale, the late policy, --attempt and the options after `--`.
+    /// the roster, the column, the scale, the late policy, the handout, --attempt and the options
+    /// after `--`.
     #[arg(long, value_name = "FOLDER", required_unless_present = "list")]
     pub out: Option<PathBuf>,
     /// Print the ledger, which shows who submitted each file and when, and grade nothing.
@@ -33,7 +34,8 @@ pub struct Arguments {
     #[arg(long, value_name = "NAME", allow_hyphen_values = true)]
     pub again: Vec<String>,
     /// Test again every solution whose stored results are from another release of the lab, or from
-    /// other tests or limits, and adopt this release's tests and points.
+    /// other tests or limits, and adopt this release's tests and points. The late policy and the
+    /// handout stay.
     #[arg(long, conflicts_with = "list")]
     pub retest: bool,
     /// Grade only one shard of the class, such as 3/10 for the third of ten. A later run without
@@ -47,7 +49,8 @@ pub struct Arguments {
     pub is: Vec<String>,
     #[command(flatten)]
     pub settings: Settings,
-    /// Students had the minimal handout. This is the same as --minimal after `--`.
+    /// Students had the minimal handout. This is the same as --minimal after `--`. Default:
+    /// COURSE_HANDOUT in the rubric.
     #[arg(long)]
     pub minimal: bool,
     /// Students had the full handout. This is the same as --full-handout after `--`.

@@ -47,6 +47,10 @@ impl StoredSettings {
         defaults.grader = recall_grader_args(results, &defaults, arguments, listed_part)?;
         if let Some(previous) = &mut previous {
             previous.grader = defaults.grader.clone();
+            // Until the first grading, the rubric's policy applies, so adopting it is no change.
+            if !results.has_graded() && !arguments.list {
+                previous.adopt_course_policy();
+            }
         }
         // The releases that stored no rubric always graded the latest attempt, and their grades
         // must stay.
@@ -132,7 +136,10 @@ impl Configuration {
         {
             remembered.grader.forget("first-seed");
         }
-        let settings = arguments.apply_to(remembered)?;
+        let mut settings = arguments.apply_to(remembered)?;
+        if !arguments.list {
+            settings.adopt_course_policy();
+        }
         if arguments.retest {
             setup.rubric = crate::course::rubric();
         }

@@ -3,6 +3,7 @@
 use anyhow::Result;
 use clap::{Arg, CommandFactory, Parser};
 use grade::Options;
+use grade::lab::Handout;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -105,14 +106,17 @@ impl GraderArgs {
     /// Adds the `new` options, each of which replaces its earlier value.
     pub fn update(&mut self, new: &GraderArgs) {
         for GraderArg { name, .. } in &new.0 {
-            let is_replaced = |old: &str| {
-                let mut pairs = ALTERNATIVE_OPTIONS.iter();
-                old == name
-                    || pairs.any(|pair| pair.contains(&old) && pair.contains(&name.as_str()))
-            };
-            self.0.retain(|old| !is_replaced(&old.name));
+            self.0.retain(|old| !is_same_setting(&old.name, name));
         }
         self.0.extend_from_slice(&new.0);
+    }
+
+    /// Adds the flag `name`, unless it or its alternative is set.
+    pub fn set_default_flag(&mut self, name: &str) {
+        if !self.0.iter().any(|old| is_same_setting(&old.name, name)) {
+            let name = name.to_string();
+            self.0.push(GraderArg { name, value: None });
+        }
     }
 
     /// Removes the option `name`, and any that need it.
@@ -141,9 +145,17 @@ impl GraderArgs {
     }
 }
 
-/// Parses the options after `--`.
+fn is_same_setting(name: &str, other: &str) -> bool {
+    let mut pairs = ALTERNATIVE_OPTIONS.iter();
+    name == other || pairs.any(|pair| pair.contains(&name) && pair.contains(&other))
+}
+
+/// Parses the options after `--`. Only they name the handout, because the rubric may have changed
+/// since they were stored.
 pub fn parse_options(words: &[OsString]) -> Result<Options, clap::Error> {
-    Options::try_parse_from(iter::once(&OsString::new()).chain(words))
+    let mut options = Options::try_parse_from(iter::once(&OsString::new()).chain(words))?;
+    options.course_handout = Handout::NotChosen;
+    Ok(options)
 }
 
 /// Returns the grader's own message about a command line that has more than options and values.

@@ -1,11 +1,12 @@
 //! The settings before and after `--`. The results folder remembers each one until the instructor
 //! gives it another value or resets it.
 
-use crate::course::{LATE_PENALTY_PERCENT_PER_DAY, MAX_LATE_DAYS};
+use crate::course;
 use crate::grader_args::GraderArgs;
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::model::lateness::{LatePolicy, parse_deadline, parse_time_with_offset};
 use anyhow::{Context, Result, ensure};
+use grade::lab::Handout;
 use jiff::SignedDuration;
 use jiff::tz::TimeZone;
 use serde::{Deserialize, Serialize};
@@ -43,13 +44,14 @@ pub struct Settings {
     #[arg(long)]
     pub late_rule: bool,
     #[arg(help = format!(
-        "The percentage to deduct for each day late. Implies --late-rule. \
-         Default: {LATE_PENALTY_PERCENT_PER_DAY}"
+        "The percentage to deduct for each day late. Implies --late-rule. Default: {}",
+        course::policy().late_percent
     ))]
     #[arg(long, value_name = "PERCENT", value_parser = grade::parse_percentage)]
     pub late_percent: Option<f64>,
     #[arg(help = format!(
-        "How many days late a submission may be. Implies --late-rule. Default: {MAX_LATE_DAYS}"
+        "How many days late a submission may be. Implies --late-rule. Default: {}",
+        course::policy().late_days
     ))]
     #[arg(long, value_name = "DAYS")]
     pub late_days: Option<u32>,
@@ -104,6 +106,19 @@ impl Settings {
         Ok(self)
     }
 
+    /// Takes the late policy and the handout from the rubric, unless they are set. They are then
+    /// remembered like typed options, so a later edit of the rubric changes no grade.
+    pub fn adopt_course_policy(&mut self) {
+        let policy = course::policy();
+        self.late_percent.get_or_insert(policy.late_percent);
+        self.late_days.get_or_insert(policy.late_days);
+        match policy.handout {
+            Handout::Full => self.grader.set_default_flag("full-handout"),
+            Handout::Minimal => self.grader.set_default_flag("minimal"),
+            Handout::NotChosen => {}
+        }
+    }
+
     /// Resets the setting that `--forget` calls `name`.
     pub fn forget(&mut self, name: &str) {
         match name {
@@ -146,8 +161,8 @@ impl Settings {
         Ok(LatePolicy {
             deadline: self.due.as_ref().map(parse).transpose()?,
             has_late_penalty: self.late_rule,
-            percent_per_day: self.late_percent.unwrap_or(LATE_PENALTY_PERCENT_PER_DAY),
-            max_days: self.late_days.unwrap_or(MAX_LATE_DAYS),
+            percent_per_day: self.late_percent.unwrap_or(course::policy().late_percent),
+            max_days: self.late_days.unwrap_or(course::policy().late_days),
             grace: SignedDuration::from_mins(self.grace_minutes.unwrap_or(0).into()),
             is_zone_assumed: self.time_zone.is_none() && due_with_offset.is_none(),
             zone,
@@ -191,6 +206,9 @@ impl Settings {
 
     fn option_values(&self) -> [(&'static str, Option<String>); 11] {
         let roster = self.roster.as_ref().map(|path| path.display().to_string());
+        // These have no effect without the rule, and would imply it on a command line.
+        let late_percent = self.late_percent.filter(|_| self.late_rule);
+        let late_days = self.late_days.filter(|_| self.late_rule);
         [
             ("--roster", roster),
             ("--column", self.column.clone()),
@@ -199,8 +217,8 @@ impl Settings {
             ("--due", self.due.clone()),
             ("--time-zone", self.time_zone.clone()),
             ("--late-rule", self.late_rule.then(|| "on".to_string())),
-            ("--late-percent", self.late_percent.map(|n| n.to_string())),
-            ("--late-days", self.late_days.map(|n| n.to_string())),
+            ("--late-percent", late_percent.map(|n| n.to_string())),
+            ("--late-days", late_days.map(|n| n.to_string())),
             ("--grace-minutes", self.grace_minutes.map(|n| n.to_string())),
             ("--attempt", self.attempt.map(|rule| rule.to_string())),
         ]

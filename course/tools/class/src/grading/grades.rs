@@ -16,8 +16,8 @@ use grade::{GradingResult, Options, Reason, describe_extra_credit};
 pub const BUILD_STAGE: &str = "the build";
 
 /// What the instructor must do about a grade with [`Status::NeedsHandout`].
-pub const HANDOUT_REQUEST: &str =
-    "Which handout did the class have? Run again with --minimal or --full-handout.";
+pub const HANDOUT_REQUEST: &str = "Which handout did the class have? \
+    Run again with --minimal or --full-handout, or after setting COURSE_HANDOUT in the rubric.";
 
 /// How points become a grade.
 pub struct GradingScheme {

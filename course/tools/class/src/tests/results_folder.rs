@@ -27,7 +27,7 @@ fn a_regrade_keeps_the_settings() {
 
     class.append_correction(&[("student", "bcole"), ("excused", "yes")]);
     let output = class.run("--late-rule").unwrap();
-    assert_contains(&output, "run:\n  --late-rule: not set -> on\n");
+    assert_contains(&output, "-> 10\n  --late-rule: not set -> on\n");
     assert_contains(&output, "run:\n  Ben Cole: 20 -> no grade\n");
 }
 

@@ -1,8 +1,11 @@
 //! A test's outcome is a stored fact, and points are arithmetic on top of it.
 
-use super::{TestClass, assert_contains, format_build_failure, format_log};
-use crate::course::tests_of;
-use grade::lab::LabPart;
+use super::{
+    LATE_RULE_ARGS, TWO_STUDENT_ROSTER, TestClass, assert_contains, format_build_failure,
+    format_log,
+};
+use crate::course::{self, tests_of};
+use grade::lab::{Handout, LabPart};
 use serde_json::{Value, json};
 
 const HIDDEN_PROBLEM: &str = "hidden secret";
@@ -301,15 +304,21 @@ fn a_review_note_reaches_the_scores_whichever_tests_count() {
     }
 }
 
-#[test]
-fn a_broken_rule_gives_no_grade_until_the_handout_is_known() {
+/// Returns a class in which Ben's points depend on the handout.
+fn class_with_broken_rule() -> TestClass {
     let class = class_with_passing_student();
     class.write("question", format!("{}\n", grade::HANDOUT_QUESTION));
     let script = "case \"$*\" in *--minimal*) points=7 ;; *--full-handout*) points=0 ;; \
                   *) cat \"$class/question\"; exit 1 ;; esac";
     class.submit_script("ben/raft.rs", script);
+    class
+}
+
+#[test]
+fn a_broken_rule_gives_no_grade_until_the_handout_is_known() {
+    let class = class_with_broken_rule();
     let error = class.run("").unwrap_err();
-    assert_contains(&error, "Run again with --minimal or --full-handout.");
+    assert_contains(&error, "Run again with --minimal or --full-handout, or");
     assert_eq!(class.points(), ["10", ""]);
 
     class.run_expecting_points("--full-handout", &["10", "0"]);
@@ -322,4 +331,36 @@ fn a_broken_rule_gives_no_grade_until_the_handout_is_known() {
     class.run_expecting_points("--minimal", &["10", "7"]);
     let error = class.run("--minimal --full-handout").unwrap_err();
     assert_contains(&error, "cannot be used with");
+}
+
+#[test]
+fn a_results_folder_keeps_the_late_policy_of_its_first_grading() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit_to_blackboard("abell", "2026-12-03-10-00-00", 10);
+    let class = class.after_listing(LATE_RULE_ARGS);
+    course::edit_policy(|policy| policy.late_percent = 20.0);
+    assert_contains(&class.run("").unwrap(), "No settings changed");
+    assert_eq!(class.points(), ["6", ""]);
+
+    course::edit_policy(|policy| policy.late_percent = 5.0);
+    course::edit_policy(|policy| policy.late_days = 1);
+    for args in ["", "--retest", "--forget late-rule --late-rule"] {
+        class.run_expecting_points(args, &["6", ""]);
+    }
+    class.run_expecting_points("--forget late-percent", &["9", ""]);
+    class.run_expecting_points("--forget late-days", &["0", ""]);
+}
+
+#[test]
+fn a_results_folder_keeps_the_first_handout_that_the_course_chose() {
+    let class = class_with_broken_rule();
+    class.run("").unwrap_err();
+    course::edit_policy(|policy| policy.handout = Handout::Minimal);
+    class.run_expecting_points("", &["10", "7"]);
+    course::edit_policy(|policy| policy.handout = Handout::Full);
+    for args in ["", "--retest"] {
+        class.run_expecting_points(args, &["10", "7"]);
+    }
+    class.run_expecting_points("--forget minimal", &["10", "0"]);
+    class.run_expecting_points("--minimal", &["10", "7"]);
 }
