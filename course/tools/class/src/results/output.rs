@@ -83,7 +83,8 @@ impl OutputWriter<'_> {
     pub fn write_tables(&self, grades: &[Grade], title: &str) -> Result<()> {
         let results = self.results;
         results.write_output(SCORES_FILE, score_export::to_csv(grades))?;
-        results.write_output(WORKBOOK_FILE, score_export::to_workbook(grades, title)?)?;
+        let workbook = score_export::to_workbook(grades, title, self.scheme.full_marks)?;
+        results.write_output(WORKBOOK_FILE, workbook)?;
         let autolab_csv = match &self.autolab {
             Some(autolab) => {
                 let rows = autolab.rows(self.ledger, grades).into_iter().flatten();

@@ -79,8 +79,10 @@ pub fn to_csv(grades: &[Grade]) -> String {
 }
 
 /// Returns the table as a workbook, which opens correctly in a spreadsheet with any locale.
-pub fn to_workbook(grades: &[Grade], title: &str) -> Result<Vec<u8>> {
-    let table = ScoreTable::new(grades);
+pub fn to_workbook(grades: &[Grade], title: &str, full_marks: f64) -> Result<Vec<u8>> {
+    let points_header = format!("points (full marks: {full_marks})");
+    let mut table = ScoreTable::new(grades);
+    table.header[1] = &points_header;
     let mut workbook = Workbook::new();
     let sheet = workbook.add_worksheet().set_name("Scores")?;
     write_header(sheet, &table.header)?;
@@ -114,7 +116,7 @@ fn cell_text(text: &str) -> String {
     text.chars().take(MAX_CELL_CHARS).collect()
 }
 
-/// Writes the first row and sets the columns' widths. The tests' names are vertical.
+/// Writes the first row and sets the columns' widths. The names above points are vertical.
 fn write_header(sheet: &mut Worksheet, header: &[&str]) -> Result<()> {
     let horizontal = Format::new().set_bold();
     let vertical = Format::new()
@@ -123,8 +125,8 @@ fn write_header(sheet: &mut Worksheet, header: &[&str]) -> Result<()> {
         .set_rotation(90);
     let reason_column = u16::try_from(header.len() - 1)?;
     for (column, name) in (0..).zip(header) {
-        let is_test = (2..reason_column).contains(&column);
-        let format = if is_test { &vertical } else { &horizontal };
+        let has_points = (1..reason_column).contains(&column);
+        let format = if has_points { &vertical } else { &horizontal };
         sheet.write_string_with_format(0, column, *name, format)?;
     }
     let longest_name = header.iter().map(|name| name.len()).max();

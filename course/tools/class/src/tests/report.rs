@@ -151,7 +151,7 @@ fn the_score_tables_keep_names_as_text() {
     assert_eq!(score_export::to_csv(&grades), expected);
     let autolab = score_export::to_autolab_csv(&grades).unwrap();
     assert_eq!(autolab, "a@x.edu,0.5\nb@x.edu,0.5\n");
-    let workbook = score_export::to_workbook(&grades, "Lab 3A").unwrap();
+    let workbook = score_export::to_workbook(&grades, "Lab 3A", 45.0).unwrap();
     let rows = parse_table(&workbook, |_| 0).unwrap().rows;
     assert_eq!(rows[1], ["=b \"x\"", "0.5", "0.5", "<it> hung"]);
     assert_eq!(rows[2], ["Zoë", "", "", "not graded yet"]);
@@ -160,7 +160,7 @@ fn the_score_tables_keep_names_as_text() {
 #[test]
 fn a_reason_that_is_too_long_for_a_cell_is_cut() {
     let grades = [failed_grade("007", &"é".repeat(40_000))];
-    let workbook = score_export::to_workbook(&grades, "Lab 3A").unwrap();
+    let workbook = score_export::to_workbook(&grades, "Lab 3A", 45.0).unwrap();
     let rows = parse_table(&workbook, |_| 0).unwrap().rows;
     assert_eq!(rows[1][0], "007");
     assert_eq!(rows[1][3], "é".repeat(32_767));

@@ -5,8 +5,10 @@ use super::{
     format_log,
 };
 use crate::course::{self, tests_of};
+use crate::tables::reader::parse_table;
 use grade::lab::{Handout, LabPart};
 use serde_json::{Value, json};
+use std::fs;
 
 const HIDDEN_PROBLEM: &str = "hidden secret";
 
@@ -363,4 +365,22 @@ fn a_results_folder_keeps_the_first_handout_that_the_course_chose() {
     }
     class.run_expecting_points("--forget minimal", &["10", "0"]);
     class.run_expecting_points("--minimal", &["10", "7"]);
+}
+
+#[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
+fn every_output_says_what_full_marks_are_if_extra_tests_earn_points() {
+    let part = LabPart::Lab2C;
+    let tests = tests_of(part).iter().chain(part.default_extra_tests());
+    let class = TestClass::new("");
+    let outcomes = Vec::from_iter(tests.map(|test| (test.problem, true)));
+    submit_outcomes(&class, "anna", &outcomes);
+    let output = grade(&class, "", "--part 2C --extra 1");
+    assert_contains(&output, "where full marks are 40.");
+    for name in ["anna.txt", "report.html"] {
+        assert_contains(&class.read_result(name), "Full marks are 40 points.");
+    }
+    let workbook = fs::read(class.path("results/scores.xlsx")).unwrap();
+    let header = &parse_table(&workbook, |_| 0).unwrap().rows[0];
+    assert_eq!(header[1], "points (full marks: 40)");
 }
