@@ -87,17 +87,9 @@ impl<'a> AutolabGradeExport<'a> {
         Some((scores.sum(), total))
     }
 
-    /// Returns the time of the student's latest submission. The error says why it is unknown.
-    pub fn submission_time(&self, student: usize) -> Result<Timestamp, String> {
-        let text = self.cell(student, self.time_column);
-        // The offset cannot be guessed, because Autolab uses the zone of the instructor's browser.
-        parse_time_with_offset(text).ok_or_else(|| {
-            let line = self.roster.table.line_numbers[self.roster.students[student].row];
-            format!(
-                "line {line} of the roster has {text:?}, but Autolab exports times such as \
-                 \"2026-12-01 23:59:30 -0500\""
-            )
-        })
+    /// Returns the time of the student's latest submission, if there is one.
+    pub fn submission_time(&self, student: usize) -> Option<Timestamp> {
+        parse_time_with_offset(self.cell(student, self.time_column))
     }
 
     fn cell(&self, student: usize, column: usize) -> &'a str {
@@ -128,7 +120,7 @@ pub fn remove_submissions_created_by_import(
     for (index, student) in roster.students.iter().enumerate() {
         let time = export.submission_time(index);
         if imported.contains(&student.name)
-            && time.is_ok_and(|time| due_times.contains(&time.as_second()))
+            && time.is_some_and(|time| due_times.contains(&time.as_second()))
         {
             rows.push(student.row);
         }

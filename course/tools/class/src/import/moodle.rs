@@ -288,12 +288,16 @@ fn parse_lateness(status: &str, policy: &LatePolicy) -> LatenessFinding {
         return LatenessFinding::new(Lateness::ON_TIME, "Moodle's status");
     };
     let source = format!("Moodle's status \"{duration}\"");
-    let unknown = if policy.grace.is_zero() {
+    // In an unknown language, a single small number may be seconds of the deadline's own minute.
+    let is_small = |(count, rest)| count < 60 && split_first_number(rest).is_none();
+    let range = parse_duration(&duration);
+    let may_be_seconds = range.is_none() && split_first_number(&duration).is_some_and(is_small);
+    let unknown = if policy.grace.is_zero() && !may_be_seconds {
         Lateness::LateByUnknownDays
     } else {
         Lateness::Unknown
     };
-    let Some(range) = parse_duration(&duration) else {
+    let Some(range) = range else {
         return LatenessFinding::new(unknown, source);
     };
     let [fewest_days, most_days] = range.map(|seconds| policy.days_for_delay(seconds));

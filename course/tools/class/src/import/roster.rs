@@ -7,9 +7,11 @@ use crate::model::Index;
 use crate::model::identifier::{
     Identifier, Kind, is_number, name_spellings, normalize_id, normalize_name, to_file_name,
 };
-use crate::model::lms::RosterColumn;
+use crate::model::lateness::{parse_time, parse_time_with_offset};
+use crate::model::lms::{RosterColumn, find_column};
 use crate::tables::reader::{Table, cell, parse_table};
 use anyhow::{Context, Result, ensure};
+use jiff::tz::TimeZone;
 use std::collections::{HashMap, HashSet};
 use std::fs;
 use std::path::Path;
@@ -117,6 +119,7 @@ impl Roster {
             let Some(student) = parse_student(&table.rows[index], index, &layout) else {
                 continue;
             };
+            check_upload_time(&student, &table, &layout)?;
             // A student who is in two sections may be listed twice.
             let texts = student.identifiers.iter().map(|one| one.text.clone());
             let similar = positions_by_identifiers.entry(texts.collect()).or_default();
@@ -218,6 +221,33 @@ fn normalize_group_name(name: &str) -> String {
         name = name.replace(remains, "");
     }
     normalize_name(&name)
+}
+
+/// Fails if the time of the student's upload is not as the course system exported it. A spreadsheet
+/// drops the offset and the seconds, and the order of day and month depends on its locale.
+fn check_upload_time(student: &Student, table: &Table, layout: &RosterLayout) -> Result<()> {
+    let header = layout.header_row.map_or(&[][..], |row| &table.rows[row]);
+    let column = find_column(header, "submissiontime");
+    let mut time = column.map_or("", |column| cell(&table.rows[student.row], column));
+    let is_original = if let Some(status) = &student.moodle_status {
+        time = status.time.as_deref().unwrap_or_default();
+        // Moodle names the weekday or the month, in a language that may be unknown.
+        let is_word = |c: char| c.is_alphabetic() && !"APMapm".contains(c);
+        !time.contains('/') || time.contains(is_word)
+    } else if autolab_table::find_time_and_total_columns(header).is_some() {
+        // The offset cannot be guessed, because Autolab uses the zone of the instructor's browser.
+        parse_time_with_offset(time).is_some()
+    } else {
+        // Only Gradescope's table has this column. The times of other tables are not used.
+        find_column(header, "latenesshms").is_none() || parse_time(time, &TimeZone::UTC).is_some()
+    };
+    ensure!(
+        time.is_empty() || is_original,
+        "line {} has the time {time:?}, which is ambiguous. A spreadsheet has probably rewritten \
+         the file. Export it again, and do not save it in a spreadsheet.",
+        table.line_numbers[student.row]
+    );
+    Ok(())
 }
 
 fn parse_student(row: &[String], index: usize, layout: &RosterLayout) -> Option<Student> {

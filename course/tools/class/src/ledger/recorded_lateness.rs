@@ -6,7 +6,7 @@ use crate::import::autolab_export::AutolabGradeExport;
 use crate::import::grade_book::{GradeBook, is_same_score};
 use crate::ledger::attempt::Attempt;
 use crate::ledger::corrections::StudentCorrections;
-use crate::model::lateness::{LatePolicy, Lateness, StatedLateness};
+use crate::model::lateness::{LatePolicy, Lateness, StatedLateness, days_late};
 use crate::model::lms;
 
 /// How Autolab turns the sum of a student's scores into the total.
@@ -106,11 +106,14 @@ fn read_from_total(
     if sum <= 0.0 || !policy.has_late_penalty {
         return None;
     }
-    let time = export.submission_time(student).ok();
+    let time = export.submission_time(student);
     let by_due = policy.days_after_due(time)?;
+    // Autolab does not know the grace period, and its form drops the deadline's seconds.
+    let from_start_of_minute = time?.checked_add(policy.rest_of_minute()).ok()?;
+    let max_days = days_late(from_start_of_minute, policy.deadline.as_ref()?);
     let gives_total = |&days: &u32| is_same_score(sum * kept_after_days(days, policy), total);
     // If no number of days fits, there is a tweak, on an upload that Autolab has accepted.
-    let days = (0..=by_due)
+    let days = (0..=max_days)
         .rfind(gives_total)
         .unwrap_or(by_due.min(policy.max_days));
     Some(StatedLateness {

@@ -98,7 +98,7 @@ pub fn reconcile_with_roster(
 /// Returns the time of the student's last upload, if the roster has it.
 pub fn read_upload_time(roster: &Roster, student: usize) -> Option<String> {
     match AutolabGradeExport::from_roster(roster) {
-        Some(export) => Some(export.submission_time(student).ok()?.to_string()),
+        Some(export) => Some(export.submission_time(student)?.to_string()),
         None => roster.students[student].moodle_status.clone()?.time,
     }
 }
@@ -135,7 +135,7 @@ fn record_roster_time(
 fn add_autolab_time(
     uploads: &mut [Submission],
     mut ids: Vec<usize>,
-    time: Result<Timestamp, String>,
+    time: Option<Timestamp>,
     as_of_run: u32,
 ) {
     ids.retain(|&id| uploads[id].was_downloaded());
@@ -145,18 +145,14 @@ fn add_autolab_time(
     let latest = described.map(|version| version.sequence).max();
     for id in ids {
         let version = &mut uploads[id];
-        let source = match &time {
-            _ if Some(version.sequence) < latest => continue,
-            _ if !is_described(version) => OUTDATED_ROSTER_MESSAGE,
-            Ok(time) => {
-                let source = "Autolab's time of the latest submission";
-                version.time = SubmissionTime::new(Some(*time), source);
-                continue;
-            }
-            Err(cause) => cause,
-        };
-        if version.late_mark.is_none() {
-            version.late_mark = Some(LatenessFinding::new(Lateness::Unknown, source));
+        if Some(version.sequence) < latest {
+            continue;
+        }
+        if is_described(version) {
+            version.time = SubmissionTime::new(time, "Autolab's time of the latest submission");
+        } else if version.late_mark.is_none() {
+            let finding = LatenessFinding::new(Lateness::Unknown, OUTDATED_ROSTER_MESSAGE);
+            version.late_mark = Some(finding);
         }
     }
 }

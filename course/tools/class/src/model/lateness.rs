@@ -159,9 +159,16 @@ impl LatePolicy {
         Some(self.days_late(time?, self.deadline.as_ref()?))
     }
 
-    /// Returns how many days late a submission is if it misses the deadline by `seconds`.
+    /// Returns how much of the deadline's minute is still on time. A course system keeps only the
+    /// minute, and counts lateness from its start.
+    pub fn rest_of_minute(&self) -> SignedDuration {
+        let second = self.deadline.as_ref().map_or(59, ZonedDateTime::second);
+        SignedDuration::from_secs(second.into())
+    }
+
+    /// Returns how many days late a submission is if a course system shows a delay of `seconds`.
     pub fn days_for_delay(&self, seconds: i64) -> u32 {
-        let after_grace = (seconds - self.grace.as_secs()).max(0);
+        let after_grace = (seconds - (self.grace + self.rest_of_minute()).as_secs()).max(0);
         u32::try_from((after_grace + SECONDS_PER_DAY - 1) / SECONDS_PER_DAY).unwrap_or(u32::MAX)
     }
 

@@ -111,7 +111,7 @@ impl<'a> AutolabImport<'a> {
         let newest = attempts.find(|one| autolab_account_email(&one.submission).is_some());
         let is_current = newest.is_none_or(|newest| {
             let time = export.submission_time(student);
-            time.is_ok_and(|time| newest.submission.timestamp() == Some(time))
+            time.is_some_and(|time| newest.submission.timestamp() == Some(time))
         });
         let mut change = 0.0;
         for (problem, cell) in self.problems.all.iter().zip(&row[1..]) {

@@ -207,7 +207,11 @@ fn the_time_belongs_to_the_highest_version() {
 fn autolabs_extensions_and_tweaks_count_once() {
     // Autolab's total is for scores of 5 and 5.
     for (seconds_late, total, correction, points, scores) in [
-        (-29, 9, "", "9", "5,5"),
+        (-HOUR, 9, "", "9", "5,5"),
+        // Autolab's form has dropped the deadline's seconds.
+        (-29, 9, "", "10", "5,6.111111"),
+        (DAY - 29, 8, "", "9", "5,6.25"),
+        (-29, 10, "", "10", "5,5"),
         (-HOUR, 0, "", "0", "5,5"),
         (-HOUR, 12, "a,2", "12", "5,5"),
         (-HOUR, 12, "a,-1", "11", "5,4"),
@@ -253,7 +257,7 @@ fn an_export_with_moved_columns_keeps_its_extensions() {
 fn the_export_is_read_with_its_offsets_grade_types_and_entities() {
     let rows = "2026-12-02 04:59:59 UTC,a@x.edu,zeroed,,,Ann,O&#39;Brien,&quot;&quot;,1\n\
                 2026-12-02 06:00:00 +0100,b@x.edu,9.0,5.0,5.0,Ben,Cole,A,1\n\
-                12/2/2026 3:00,c@x.edu,10.0,5.0,5.0,Cara,Dunn,A,1\n\
+                2026-12-02 03:00:00 -0500,c@x.edu,10.0,5.0,5.0,Cara,Dunn,A,1\n\
                 2026-12-01 10:00:00 -0500,d@x.edu,excused,,,Dev,Eng,A,1\n";
     let export = export_header(&PROBLEMS) + rows;
     let resaved = export.replace("&#39;", "'").replace("&quot;", "");
@@ -267,9 +271,8 @@ fn the_export_is_read_with_its_offsets_grade_types_and_entities() {
             submit(&class, login, 1, [5.0, 5.0]);
         }
         let output = class.run(DUE_ARGS).unwrap();
-        assert_eq!(class.days_late(), ["0", "1", "unknown", "0"]);
+        assert_eq!(class.days_late(), ["0", "1", "1", "0"]);
         assert_eq!(class.points(), ["0", "10", "10", ""]);
-        assert_contains(&class.read_result("ledger.csv"), "line 4 of the roster has");
         assert_contains(&output, "Ann O'Brien  the student is zeroed");
     }
 }

@@ -1,6 +1,7 @@
 //! The late policy, and the sources of lateness.
 
-use super::{TWO_STUDENT_ROSTER, TestClass};
+use super::uploads::late_worksheet;
+use super::{TWO_STUDENT_ROSTER, TestClass, assert_contains};
 use crate::model::lateness::{parse_deadline, parse_time};
 use jiff::tz::TimeZone;
 
@@ -75,7 +76,7 @@ fn moodles_status_gives_the_days_late_or_a_question() {
         ("提出済み - 2 日 3 時間 遅く提出", time, "3"),
         ("제출 - 3 시간 5 분 늦음", time, "1"),
         ("Pateikta - 1 diena 2 valandos vėluojama", time, "2"),
-        ("Remis - En retard de 40 s", time, "1"),
+        ("Remis - En retard de 40 s", time, "0"),
         ("Submitted - 2 days late", time, "1 or more"),
         ("Imewasilishwa - siku 2 masaa 3", time, "1 or more"),
         ("No submission - Overdue by: 9 days 5 hours", "-", "unknown"),
@@ -131,5 +132,39 @@ fn the_instructor_sets_the_percentage_the_last_day_and_a_grace_period() {
         let roster = super::uploads::moodle_worksheet(&status, "2026-12-02 00:14");
         let class = TestClass::with_files(&roster, &["Ben Cole_2_assignsubmission_file/a.tar"]);
         assert_eq!(class.after_listing(policy).days_late(), [days], "{status}");
+    }
+}
+
+#[test]
+fn a_deadline_in_the_course_system_includes_its_whole_minute() {
+    for (duration, due, days) in [
+        ("59 secs", "", "0"),
+        ("31 secs", DUE_ARGS, "0"),
+        ("31 secs", "--due '2026-12-01 23:59:00'", "1"),
+        ("1 min", "", "1"),
+        ("sekunde 31", "", "unknown"),
+    ] {
+        let roster = late_worksheet(duration, "2026-12-01 23:59");
+        let class = TestClass::with_files(&roster, &["Ben Cole_2_assignsubmission_file/a.tar"]);
+        assert_eq!(class.after_listing(due).days_late(), [days], "{duration}");
+    }
+}
+
+#[test]
+fn an_export_whose_times_a_spreadsheet_has_rewritten_gets_one_message() {
+    for time in ["12/1/2026 15:03", "1/12/26 3:03 PM"] {
+        for roster in [
+            format!("Submission Time,Email,Total\n{time},b@x.edu,0\n"),
+            format!("Name,Submission Time,Lateness (H:M:S)\nBen Cole,{time},0:00:00\n"),
+            late_worksheet("5 mins", time),
+        ] {
+            let class = TestClass::with_files(&roster, &["Ben Cole/raft.rs"]);
+            let error = class.run(LATE_RULE_ARGS).unwrap_err();
+            assert_contains(&error, &format!("line 2 has the time {time:?}"));
+            assert_contains(
+                &error,
+                "Export it again, and do not save it in a spreadsheet",
+            );
+        }
     }
 }

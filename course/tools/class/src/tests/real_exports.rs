@@ -91,7 +91,7 @@ fn a_moodle_class_has_one_question() {
     run(&class, "moodle-def-1", MOODLE_ARGS, 0);
     assert_eq!(
         class.column("grades.csv", 3).join(","),
-        "100,100,90,80,100,71.43,100,100,,100,100,0,0,71.43,90,100,90,90,100,90,,64.29"
+        "100,100,90,80,100,71.43,100,100,,100,100,0,0,71.43,90,100,90,90,100,100,,64.29"
     );
 
     submit(
@@ -100,13 +100,12 @@ fn a_moodle_class_has_one_question() {
         "Thị Hương Nguyễn_28_assignsubmission_file/lab2b-handin.tar",
         35.0,
     );
-    // Moodle skipped two rows, and the instructor forgave Nur's 31 seconds there.
-    let output = run(&class, "moodle-def-1-after-import", MOODLE_ARGS, 0);
+    // Moodle skipped two rows.
+    run(&class, "moodle-def-1-after-import", MOODLE_ARGS, 0);
     assert_eq!(
         imported(&class, 1),
         "Thị Hương Nguyễn,Jack Moore Jr.,Marta Rossi"
     );
-    assert_contains(&output, "the course system's 100 stays");
 
     download(&class, LabPart::Lab2B, "moodle-def-2", &points[..4]);
     class.append_correction(&[("student", "wchen2"), ("adjustment", "5")]);

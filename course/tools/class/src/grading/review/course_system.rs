@@ -117,7 +117,7 @@ impl GradeReview<'_> {
         let graded = self.record.graded_attempt()?;
         let may_be_for_other_work = match (self.given.autolab_export(), previous) {
             (Some(export), _) => {
-                export.submission_time(self.record.student).ok() != graded.submission.timestamp()
+                export.submission_time(self.record.student) != graded.submission.timestamp()
             }
             (None, Some(_)) => self.given.has_new_solution(self.record),
             // Missing work often gets a zero at the deadline.
@@ -133,7 +133,7 @@ impl GradeReview<'_> {
     /// problems that have a score there. An upload without test results has no points.
     fn expected_autolab_score(&self) -> Option<f64> {
         let export = self.given.autolab_export()?;
-        let time = export.submission_time(self.record.student).ok();
+        let time = export.submission_time(self.record.student);
         let attempts = &self.record.attempts;
         let described = attempts
             .iter()
