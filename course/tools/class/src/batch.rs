@@ -5,7 +5,7 @@ use crate::cli::Arguments;
 use crate::configuration::{Configuration, StoredSettings};
 use crate::grading::given_grades::{ClassRules, GivenGrades};
 use crate::grading::grades::{Grade, GradingScheme, HANDOUT_REQUEST, Status};
-use crate::grading::inquiry::Inquiry;
+use crate::grading::inquiry::{Inquiry, OpenQuestions};
 use crate::grading::question::format_questions;
 use crate::grading::review::Reviewer;
 use crate::grading::shutdown::Shutdown;
@@ -23,7 +23,7 @@ use crate::ledger::attempt_rule::{AttemptRule, TestSummary};
 use crate::ledger::choice::ChoiceOptions;
 use crate::ledger::corrections::{ClassData, CorrectionSemantics, Corrections};
 use crate::ledger::corrections_table::{CORRECTIONS_FILE, CorrectionsTable, NewLine};
-use crate::ledger::journal::Journal;
+use crate::ledger::journal::{Contradiction, Journal};
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::snapshots::Snapshots;
 use crate::ledger::view;
@@ -48,11 +48,11 @@ use anyhow::{Result, bail, ensure};
 use grade::Options;
 use grade::lab::Lab;
 use handin::Solution;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsString;
 use std::path::Path;
 
-/// What stays the same while a run builds the ledger and grades.
+/// What a run needs to build the ledger and to grade.
 struct ClassRun<'a> {
     arguments: &'a Arguments,
     configuration: &'a Configuration,
@@ -184,7 +184,7 @@ pub fn run(
     run.grade(results, &stored, grader, &mut journal, console)
 }
 
-impl ClassRun<'_> {
+impl<'a> ClassRun<'a> {
     fn open_stored_results(
         &self,
         results: &ResultsFolder,
@@ -279,7 +279,7 @@ impl ClassRun<'_> {
         &self,
         results: &ResultsFolder,
         journal: &Journal,
-    ) -> Result<GivenGrades<'_>> {
+    ) -> Result<GivenGrades<'a>> {
         let mut students = results.read_given_grades()?;
         if let Some(roster) = self.data.class.roster {
             students = journal.update_names(students, roster);
@@ -296,9 +296,38 @@ impl ClassRun<'_> {
         })
     }
 
+    /// Adds a correction that confirms the new points in each of the `contradictions`.
+    fn accept_new_grades(
+        &mut self,
+        contradictions: &BTreeMap<String, Contradiction>,
+        results: &ResultsFolder,
+        journal: &mut Journal,
+        console: &mut Console<'_>,
+    ) -> Result<()> {
+        let mut lines = Vec::new();
+        for (name, contradiction) in contradictions {
+            let note = format!(
+                "{} replaces the course system's {}",
+                self.scheme.to_grade(contradiction.new_points),
+                self.scheme.scale(contradiction.entered_points)
+            );
+            console.print_line(format!("{name}: {note}"))?;
+            lines.push(vec![
+                ("student", name.clone()),
+                ("confirmed", contradiction.new_points.to_string()),
+                ("notes", note),
+            ]);
+            journal.shown_contradictions.remove(name);
+        }
+        self.corrections.add_lines(&lines)?;
+        journal.record_correction_lines(self.corrections.keys(), journal.run, false);
+        results.save_corrections(&self.corrections)?;
+        results.save_journal(journal)
+    }
+
     /// Tests until every grade is settled or needs an answer, and reports the grades.
     fn grade(
-        &self,
+        mut self,
         results: &ResultsFolder,
         stored: &StoredTestResults,
         grader: Grader<'_>,
@@ -336,7 +365,10 @@ impl ClassRun<'_> {
                 rebuild: &rebuild,
                 find_results: &|record| rounds.find_results(record),
             };
-            let questions = inquiry.ask(&mut ledger)?;
+            let OpenQuestions {
+                questions,
+                contradictions,
+            } = inquiry.ask(&mut ledger)?;
             self.write_ledger(results, &ledger)?;
             let find_resemblance = |record: &StudentRecord| {
                 if !handin::provided_raft::solves(options.part) {
@@ -374,6 +406,12 @@ impl ClassRun<'_> {
             if rounds.run_next(&mut output, console)? {
                 continue;
             }
+            let mut shown = contradictions.clone();
+            shown.retain(|name, one| journal.shown_contradictions.get(name) == Some(one));
+            if self.arguments.accept_new_grades && !shown.is_empty() {
+                self.accept_new_grades(&shown, results, journal, console)?;
+                continue;
+            }
 
             let grades = output.grades();
             if let Some(autolab) = &output.autolab {
@@ -382,12 +420,14 @@ impl ClassRun<'_> {
                 journal.imported_without_submission.extend(names);
                 results.save_journal(journal)?;
             }
-            let outcome = print_final_report(self, &output, questions.len(), console);
+            let outcome = print_final_report(&self, &output, questions.len(), console);
             if self.arguments.share.is_none() {
                 for (record, grade) in ledger.records.iter().zip(&grades) {
                     given.add(record, grade);
                 }
                 results.save_given_grades(&given)?;
+                journal.shown_contradictions = contradictions;
+                results.save_journal(journal)?;
             }
             return outcome;
         }
@@ -539,6 +579,9 @@ fn print_final_report(
                     format!("To import: {} (students: {count})", path.display()),
                     "  To check the import, download the roster again and repeat this run.".into(),
                 ]),
+                None if question_count > 0 || output.lacks_grades(&grades) => {
+                    lines.push("There is no file to import, but some grades are open.".to_string());
+                }
                 None => lines.push("Nothing new to import.".to_string()),
             }
         }

@@ -47,6 +47,10 @@ pub struct Arguments {
     /// already, it becomes the one that counts.
     #[arg(long, value_name = "FILE=STUDENT", allow_hyphen_values = true)]
     pub is: Vec<String>,
+    /// Replace each grade in the course system that the previous run listed as contradicted, by
+    /// adding lines to corrections.csv. It skips a student if either grade has changed since.
+    #[arg(long, conflicts_with_all = ["list", "share"])]
+    pub accept_new_grades: bool,
     #[command(flatten)]
     pub settings: Settings,
     /// Students had the minimal handout. This is the same as --minimal after `--`. Default:

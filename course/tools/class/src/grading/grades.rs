@@ -126,7 +126,8 @@ impl GradingScheme {
         self.full_marks == 0.0 || points.iter().any(|&one| self.scale(one) == max_grade)
     }
 
-    fn scale(&self, points: f64) -> f64 {
+    /// Converts points to the grade book's scale, without the cap at its maximum.
+    pub fn scale(&self, points: f64) -> f64 {
         (points * self.scale * 100.0).round() / 100.0
     }
 

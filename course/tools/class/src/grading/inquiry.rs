@@ -9,10 +9,12 @@ use crate::ledger::attempt::Attempt;
 use crate::ledger::corrections::ClassData;
 use crate::ledger::corrections_table::NewLine;
 use crate::ledger::doubt::{Doubt, Reading};
+use crate::ledger::journal::Contradiction;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::view::abbreviate_names;
 use crate::model::submission::relative_path;
 use anyhow::Result;
+use std::collections::BTreeMap;
 use std::slice;
 
 /// How many combinations of readings are tried if one doubt leads to further ones.
@@ -37,12 +39,20 @@ pub struct Inquiry<'a> {
 /// An attempt that has to be tested before an answer's grade is known.
 type Untested = Box<Attempt>;
 
+/// What the instructor has to decide.
+pub struct OpenQuestions {
+    pub questions: Vec<Question>,
+    /// The subjects of the last question, by the student's name.
+    pub contradictions: BTreeMap<String, Contradiction>,
+}
+
 impl Inquiry<'_> {
     /// Returns the questions whose answers are all known. Each record without a final grade is left
     /// with its doubt, or with the attempt to test next.
-    pub fn ask(&self, ledger: &mut Ledger) -> Result<Vec<Question>> {
+    pub fn ask(&self, ledger: &mut Ledger) -> Result<OpenQuestions> {
         let mut questions = Vec::new();
-        for (doubt, students) in self.collect_doubts(ledger) {
+        let mut contradicted = Vec::new();
+        for (doubt, students) in self.collect_doubts(ledger, &mut contradicted) {
             for &student in &students {
                 ledger.records[student].doubt = Some(doubt.clone());
             }
@@ -64,6 +74,9 @@ impl Inquiry<'_> {
             for mut record in (self.rebuild)(&students, &answers[0].lines)? {
                 let student = record.student;
                 record.has_assumption = true;
+                if let Err(Obstacle::Contradiction(found)) = self.review(ledger, &record) {
+                    contradicted.push((student, found));
+                }
                 ledger.records[student] = record;
             }
         }
@@ -79,16 +92,38 @@ impl Inquiry<'_> {
                 }
             }
         }
-        Ok(questions)
+        let scheme = self.reviewer.given.scheme;
+        let mut contradictions = BTreeMap::new();
+        for (student, contradiction) in contradicted {
+            let fact = format!(
+                "the course system has {}, but this run gives {}",
+                scheme.scale(contradiction.entered_points),
+                scheme.to_grade(contradiction.new_points)
+            );
+            let record = &mut ledger.records[student];
+            record.doubt = Some(Doubt::new(fact, []));
+            contradictions.insert(record.name.clone(), contradiction);
+        }
+        questions.extend(Question::about_contradictions(&contradictions, scheme));
+        Ok(OpenQuestions {
+            questions,
+            contradictions,
+        })
     }
 
-    /// Reviews every grade. Returns each doubt with the students who share it.
-    fn collect_doubts(&self, ledger: &mut Ledger) -> Vec<(Doubt, Vec<usize>)> {
+    /// Reviews every grade. Returns each doubt with the students who share it, and adds to
+    /// `contradicted` the students whose only obstacle is the course system's grade.
+    fn collect_doubts(
+        &self,
+        ledger: &mut Ledger,
+        contradicted: &mut Vec<(usize, Contradiction)>,
+    ) -> Vec<(Doubt, Vec<usize>)> {
         let mut doubts: Vec<(Doubt, Vec<usize>)> = Vec::new();
         for student in 0..ledger.records.len() {
             let record = &ledger.records[student];
             match self.review(ledger, record) {
                 Ok(_) => {}
+                Err(Obstacle::Contradiction(found)) => contradicted.push((student, found)),
                 Err(Obstacle::Untested(attempt)) => {
                     let is_planned = record.attempt_to_test().is_some_and(|planned| {
                         planned.upload_id == attempt.upload_id
@@ -208,6 +243,9 @@ impl Inquiry<'_> {
                 Some(Err(Obstacle::Doubt(doubt))) => {
                     next_doubt.get_or_insert(doubt);
                     Outcome::Undecided
+                }
+                Some(Err(Obstacle::Contradiction(found))) => {
+                    Outcome::Contradicted(self.reviewer.given.scheme.to_grade(found.new_points))
                 }
                 None => Outcome::Undecided,
             };

@@ -1,8 +1,11 @@
 //! The questions for the instructor. Each is a choice between grades.
 
+use crate::grading::grades::GradingScheme;
 use crate::ledger::corrections_table::{CorrectionsTable, NewLine};
-use crate::ledger::doubt::Doubt;
+use crate::ledger::doubt::{Doubt, Reading};
+use crate::ledger::journal::Contradiction;
 use anyhow::Result;
+use std::collections::BTreeMap;
 
 const MAX_LINE_CHARS: usize = 100;
 
@@ -34,6 +37,8 @@ pub struct Answer {
 pub enum Outcome {
     /// A grade on the grade book's scale.
     Grade(f64),
+    /// Like `Grade`, but the instructor still has to choose between it and the course system's.
+    Contradicted(f64),
     NoGrade,
     /// The grade depends on a further question.
     Undecided,
@@ -48,6 +53,9 @@ impl Answer {
         for (name, outcome) in &self.outcomes {
             match outcome {
                 Outcome::Grade(grade) => clauses.push(format!("{name} gets {grade}")),
+                Outcome::Contradicted(grade) => clauses.push(format!(
+                    "{name} earns {grade}, which contradicts the course system"
+                )),
                 Outcome::Undecided => clauses.push(format!("{name} needs another answer")),
                 Outcome::Untested => clauses.push(format!("the next run tests it for {name}")),
                 Outcome::NoGrade => ungraded.push(name),
@@ -91,6 +99,39 @@ impl Question {
         Some(Question {
             subject,
             doubt,
+            answers,
+        })
+    }
+
+    /// Returns one question for all `contradictions`, if there are any. It has a line for each
+    /// student, which keeps the course system's grade.
+    pub fn about_contradictions(
+        contradictions: &BTreeMap<String, Contradiction>,
+        scheme: &GradingScheme,
+    ) -> Option<Question> {
+        let mut answers = Vec::new();
+        for (name, contradiction) in contradictions {
+            let entered = scheme.scale(contradiction.entered_points);
+            let new = scheme.to_grade(contradiction.new_points);
+            let condition = format!("its {entered} stays instead of the new {new}");
+            let reading = Reading::about_student(&condition, name)
+                .with_cell("confirmed", contradiction.entered_points);
+            answers.push(Answer {
+                condition,
+                lines: vec![reading.line],
+                outcomes: vec![(name.clone(), Outcome::Grade(entered))],
+                missing_work: None,
+            });
+        }
+        let fact = format!(
+            "it has grades that this run contradicts (students: {})",
+            answers.len()
+        );
+        let advice =
+            "Add the line of each grade to keep. To replace the rest, pass --accept-new-grades.";
+        (!answers.is_empty()).then(|| Question {
+            subject: "The course system".to_string(),
+            doubt: Doubt::new(fact, []).with_advice(advice),
             answers,
         })
     }

@@ -20,6 +20,7 @@ use crate::ledger::attempt::Attempt;
 use crate::ledger::attempt_rule::TestSummary;
 use crate::ledger::corrections::Corrected;
 use crate::ledger::doubt::{Doubt, Reading};
+use crate::ledger::journal::Contradiction;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::repeats::is_new_since;
 use crate::model::lateness::LatePolicy;
@@ -37,6 +38,8 @@ pub struct Reviewer<'a> {
 pub enum Obstacle {
     Untested(Box<Attempt>),
     Doubt(Doubt),
+    /// The only open point is whether the grade replaces the course system's.
+    Contradiction(Contradiction),
 }
 
 impl From<Doubt> for Obstacle {
@@ -76,23 +79,16 @@ impl Reviewer<'_> {
         };
         let mut grade = computed.clone();
         grade.notes = review.list_notes();
-        if let Some(points) = review.find_standing_points()? {
-            grade.override_points(points, given.scheme);
-            grade.notes.push(review.describe_standing_grade(points));
-        } else if grade.status != Status::Excused {
-            // Updating the lab takes away no grade that an earlier release gave.
-            let previous = given.find(&record.name);
-            if review.is_confirmed() {
-                // Confirming the points of one copy does not say that it is the right copy.
-                review.check_other_copies()?;
-            } else if previous.is_some_and(|one| one.is_unreviewed(review.points)) {
-                if review.check().is_err() {
-                    grade.notes.push(
-                        "another upload may earn more, but an earlier release's grade stays".into(),
-                    );
-                }
-            } else {
-                review.check()?;
+        match review.find_standing_points() {
+            Ok(Some(points)) => {
+                grade.override_points(points, given.scheme);
+                grade.notes.push(review.describe_standing_grade(points));
+            }
+            Ok(None) if grade.status == Status::Excused => {}
+            Ok(None) => review.check_unless_settled(&mut grade.notes)?,
+            Err(contradiction) => {
+                let other_checks = review.check_unless_settled(&mut grade.notes);
+                return Err(review.ask_about(contradiction, other_checks));
             }
         }
         Ok(grade)
@@ -114,6 +110,22 @@ struct GradeReview<'a> {
 }
 
 impl GradeReview<'_> {
+    fn check_unless_settled(&self, notes: &mut Vec<String>) -> Result<(), Obstacle> {
+        if self.is_confirmed() {
+            // Confirming the points of one copy does not say that it is the right copy.
+            return self.check_other_copies();
+        }
+        // Updating the lab takes away no grade that an earlier release gave.
+        let previous = self.given.find(&self.record.name);
+        if !previous.is_some_and(|one| one.is_unreviewed(self.points)) {
+            return self.check();
+        }
+        if self.check().is_err() {
+            notes.push("another upload may earn more, but an earlier release's grade stays".into());
+        }
+        Ok(())
+    }
+
     fn check(&self) -> Result<(), Obstacle> {
         self.check_other_copies()?;
         self.check_unreadable_uploads()?;

@@ -83,8 +83,11 @@ impl<'a> AutolabGradeExport<'a> {
     pub fn points_before_and_after_penalty(&self, student: usize) -> Option<(f64, f64)> {
         let problems = self.problems().or_else(|| self.moved_problems())?;
         let scores = problems.iter().filter_map(|name| self.score(student, name));
-        let total = parse_number(self.cell(student, self.total_column))?;
-        Some((scores.sum(), total))
+        Some((scores.sum(), self.total(student)?))
+    }
+
+    pub fn total(&self, student: usize) -> Option<f64> {
+        parse_number(self.cell(student, self.total_column))
     }
 
     /// Returns the time of the student's latest submission, if there is one.

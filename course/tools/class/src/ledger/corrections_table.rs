@@ -133,6 +133,12 @@ impl CorrectionsTable {
         Ok(())
     }
 
+    pub fn add_lines(&mut self, lines: &[NewLine]) -> Result<()> {
+        // Parsing gives the new lines their numbers.
+        *self = CorrectionsTable::parse(&self.with_trial_lines(lines).to_csv()?)?;
+        Ok(())
+    }
+
     /// Returns a copy of the table that ends with these `lines`.
     pub fn with_trial_lines(&self, lines: &[NewLine]) -> CorrectionsTable {
         let mut copy = self.clone();

@@ -54,6 +54,15 @@ pub struct Journal {
     /// The names of the students who had no submission in Autolab when a run wrote a row for them.
     /// Importing that row creates an empty submission.
     pub imported_without_submission: BTreeSet<String>,
+    /// What the last complete run offered to `--accept-new-grades`, by the student's name.
+    pub shown_contradictions: BTreeMap<String, Contradiction>,
+}
+
+/// A grade in the course system that differs from the computed one, and that no run gave.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Contradiction {
+    pub entered_points: f64,
+    pub new_points: f64,
 }
 
 /// The journal's record of a student on the roster.

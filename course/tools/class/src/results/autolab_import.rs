@@ -10,6 +10,7 @@ use crate::import::autolab_export::{
     AutolabGradeExport, autolab_account_email, find_latest_autolab_submission,
 };
 use crate::import::autolab_problems::AutolabProblems;
+use crate::import::grade_book::is_same_score;
 use crate::ledger::corrections::ClassData;
 use crate::ledger::recorded_lateness::AutolabFormula;
 use crate::ledger::records::{Ledger, StudentRecord};
@@ -99,6 +100,18 @@ impl<'a> AutolabImport<'a> {
     /// Returns whether the assessment has no problem for some graded test.
     pub fn lacks_problems(&self) -> bool {
         !self.problems.missing_from_assessment().is_empty()
+    }
+
+    /// Returns whether a student has no row, although Autolab's total differs from the grade.
+    pub fn needs_entry_by_hand(&self, ledger: &Ledger, grades: &[Grade]) -> bool {
+        let rows = self.rows(ledger, grades);
+        grades.iter().enumerate().any(|(student, grade)| {
+            let total = self.export.and_then(|export| export.total(student));
+            let differs = |points| total.is_none_or(|total| !is_same_score(total, points));
+            rows[student].is_none()
+                && grade.overridden_points.is_none()
+                && grade.points.is_some_and(differs)
+        })
     }
 
     /// Returns whether the grade export shows that importing a student's `row` changes no total.

@@ -169,6 +169,16 @@ impl OutputWriter<'_> {
         }))
     }
 
+    /// Returns whether the course system may lack a grade that no file to import can give it.
+    pub fn lacks_grades(&self, grades: &[Grade]) -> bool {
+        let is_final = |grade: &Grade| {
+            [Status::Graded, Status::NoSubmission, Status::Excused].contains(&grade.status)
+        };
+        let autolab = self.autolab.as_ref();
+        !grades.iter().all(is_final)
+            || autolab.is_some_and(|autolab| autolab.needs_entry_by_hand(self.ledger, grades))
+    }
+
     /// Returns a sentence that tells the instructor which file and column to import into the course
     /// system.
     pub fn describe_import_file(&self) -> String {

@@ -332,3 +332,32 @@ fn the_selected_copy_replaces_the_autograders_score_for_the_first_copy() {
     class.answer(&output, better);
     class.run_expecting_points("", &["5"]);
 }
+
+/// Makes the roster an export in which students submitted on time, and have these scores.
+fn write_export(class: &TestClass, students: &[(&str, [u32; 2])]) {
+    let mut export = export_header(&PROBLEMS);
+    for (login, [first, second]) in students {
+        let time = export_time(-HOUR);
+        let total = first + second;
+        export += &format!("{time},{login}@x.edu,{total},{first},{second},{login},Doe,A,1\n");
+    }
+    class.write("roster.csv", export);
+}
+
+#[test]
+fn a_regrade_asks_about_a_zero_and_a_provisional_score_and_one_option_replaces_them() {
+    let class = TestClass::new("");
+    write_export(&class, &[("a", [0, 0]), ("b", [5, 0]), ("c", [5, 2])]);
+    for login in ["a", "b", "c"] {
+        submit(&class, login, 1, [5.0, 5.0]);
+    }
+    let output = class.run_expecting_question(LATE_RULE_ARGS, "--accept-new-grades");
+    assert!(!output.contains("Nothing new to import"));
+    class.answer(&output, "then c Doe gets 7");
+    class.run_expecting_points("--accept-new-grades", &["10", "10", "7"]);
+    let file = class.read_result("imports/1-autolab.csv");
+    assert_eq!(file, "a@x.edu,5,5\nb@x.edu,5,5\n");
+
+    write_export(&class, &[("a", [5, 5]), ("b", [5, 5]), ("c", [5, 2])]);
+    assert_contains(&class.run("").unwrap(), "Nothing new to import");
+}

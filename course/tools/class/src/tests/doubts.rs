@@ -31,6 +31,11 @@ fn a_grade_in_the_course_system_stays_until_the_computed_points_are_confirmed() 
         plain.submit("Anna Bell/raft.rs", 4);
         for class in [plain, autolab_class(1, 4, entered)] {
             for _ in 0..2 {
+                class.run_expecting_question("", "stays instead of the new 4");
+                assert!(class.imports().is_empty());
+            }
+            class.confirm("Anna Bell", &entered.to_string());
+            for _ in 0..2 {
                 class.run_expecting_note("", "To replace it with 4, put 4 under");
                 assert_eq!(class.points(), [entered.to_string()]);
                 assert!(class.imports().is_empty());
@@ -44,10 +49,12 @@ fn a_grade_in_the_course_system_stays_until_the_computed_points_are_confirmed() 
 }
 
 #[test]
-fn an_entered_grade_is_a_question_only_once_a_correction_or_an_upload_contradicts_it() {
+fn a_kept_grade_is_a_question_again_after_a_correction_or_an_upload() {
     let class = TestClass::new("Name,Lab 2A\n\"Bell, Anna\",40\n");
     class.submit("Anna Bell/raft.rs", 1);
-    class.run("--full-marks 100").unwrap();
+    let output = class.run_expecting_question("--full-marks 100", "its 40 stays");
+    class.answer(&output, "gets 40");
+    class.run("").unwrap();
     class.append_correction(&[("student", "Anna Bell"), ("adjustment", "2")]);
     let output = class.run_expecting_question("", "gets 30:");
     assert_contains(&output, "gets 60:");
@@ -244,10 +251,12 @@ fn work_that_arrives_replaces_the_zero_for_missing_work() {
 }
 
 #[test]
-fn a_grade_that_was_entered_for_work_of_unknown_lateness_stays_in_every_run() {
+fn a_grade_that_was_kept_for_work_of_unknown_lateness_stays_in_every_run() {
     for entered in ["7.5", "8", "9"] {
         let class = TestClass::new(&format!("Name,Lab 2A\nAnna Bell,{entered}\n"));
         class.submit("bellanna_LATE_1_100_raft.rs", 10);
+        class.run_expecting_question("--late-rule", "contradicts the course system");
+        class.confirm("Anna Bell", entered);
         for _ in 0..3 {
             class.run_expecting_points("--late-rule", &[entered]);
             assert!(class.imports().is_empty());

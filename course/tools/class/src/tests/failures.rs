@@ -148,3 +148,15 @@ fn jobs_that_run_at_the_same_time_have_different_work_folders() {
     class.run_exactly("--out @results --again anna").unwrap();
     assert!(!class.grader_process_line("anna").contains("job-"));
 }
+
+#[test]
+fn a_run_without_a_file_to_import_does_not_sound_finished_if_a_grade_is_missing() {
+    let failed = TestClass::new("Name,Lab 2A\nanna,0\n");
+    failed.submit_script("anna/raft.rs", "exit 1");
+    // Autolab's file needs an email address.
+    let by_hand = TestClass::new("Name,Login\nAnna Bell,abell\n");
+    by_hand.submit("other@x.edu_1_raft.rs", 5);
+    for (class, args) in [(failed, ""), (by_hand, "--is other@x.edu_1_raft.rs=abell")] {
+        assert_contains(&class.try_run(args).0, "but some grades are open");
+    }
+}

@@ -316,3 +316,83 @@ fn other_points_leave_the_bonus_tests_extra_credit_unless_they_are_required() {
         "100 points are worth 10",
     );
 }
+
+/// Returns a class in which Anna earns 8 points, and has this `grade` in the grade book.
+fn class_with_entered_grade(grade: &str) -> TestClass {
+    let class = TestClass::new("");
+    class.submit("anna/raft.rs", 8);
+    enter_grade(&class, grade);
+    class
+}
+
+fn enter_grade(class: &TestClass, grade: &str) {
+    class.write("roster.csv", format!("Name,Lab 2A\nanna,{grade}\n"));
+}
+
+#[test]
+fn only_the_new_grades_that_the_previous_run_showed_are_accepted() {
+    let class = class_with_entered_grade("0");
+    let accept = "--full-marks 100 --accept-new-grades";
+    class.run_expecting_question(accept, "its 0 stays instead of the new 80");
+    enter_grade(&class, "30");
+    class.run_expecting_question(accept, "its 30 stays instead of the new 80");
+    class.submit("anna/raft.rs", 9);
+    class.run_expecting_question(accept, "its 30 stays instead of the new 90");
+    class.run_expecting_points(accept, &["9"]);
+    assert_eq!(class.column("imports/1-grades.csv", 1), ["90"]);
+
+    enter_grade(&class, "95");
+    for _ in 0..2 {
+        class.run_expecting_question("", "its 95 stays instead of the new 90");
+        assert!(class.imports().is_empty());
+    }
+}
+
+#[test]
+fn a_kept_grade_stays_until_it_or_the_points_change() {
+    let class = class_with_entered_grade("3");
+    let keep = |entered: &str| {
+        let phrase = format!("its {entered} stays");
+        class.answer(&class.run_expecting_question("", &phrase), &phrase);
+        for args in ["--accept-new-grades", ""] {
+            assert_contains(&class.run(args).unwrap(), "Nothing new to import");
+            assert_eq!(class.points(), [entered]);
+        }
+    };
+    keep("3");
+    enter_grade(&class, "4");
+    keep("4");
+    class.submit("anna/raft.rs", 9);
+    keep("4");
+}
+
+#[test]
+fn accepting_the_new_grades_answers_no_other_question() {
+    // The adjustment may be meant to make up for the zero.
+    let adjusted = class_with_entered_grade("0");
+    adjusted.write_corrections("student,adjustment\nanna,2\n");
+    let with_partner = TestClass::new("Name,Group,Lab 2A\nanna,Red,0\nben,Red,\ncara,Red,\n");
+    with_partner.submit("anna/raft.rs", 5);
+    with_partner.submit("ben/raft.rs", 8);
+    for (class, phrase) in [(adjusted, "new adjustment"), (with_partner, "partner ben")] {
+        for _ in 0..2 {
+            class.run_expecting_question("--accept-new-grades", phrase);
+            assert_eq!(class.points()[0], "");
+        }
+    }
+}
+
+#[test]
+fn an_entered_grade_and_unknown_days_late_are_settled_in_turn() {
+    for (points, question_count) in [(10, 2), (0, 1)] {
+        let class = TestClass::new("Name,Lab 2A\nanna,3\n");
+        class.submit("late/anna/raft.rs", points);
+        let output = class.run_expecting_question("--late-rule", "contradicts");
+        if question_count == 2 {
+            class.answer(&output, "1 day late");
+            class.run_expecting_question("", "its 3 stays instead of the new 9");
+        }
+        class.run("--accept-new-grades").unwrap();
+        assert_eq!(class.points(), [(points * 9 / 10).to_string()]);
+    }
+}

@@ -130,6 +130,9 @@ fn moodles_default_group_is_not_a_team() {
 
     download(&class, LabPart::Lab2B, "moodle-grp-2", &points);
     class.append_correction(&[("student", "jnunez + wchen"), ("adjustment", "5")]);
+    let output = run(&class, "moodle-grp-2", MOODLE_ARGS, 1);
+    class.answer(&output, "Daniel Kim gets 40");
+    class.answer(&output, "Eva Falk gets 40");
     run(&class, "moodle-grp-2", MOODLE_ARGS, 0);
     assert_eq!(imported(&class, 3), "85.71,85.71,70,70");
     assert_eq!(class.column("grades.csv", 3)[11..13], ["40", "40"]);
@@ -148,6 +151,8 @@ fn an_autolab_class_keeps_its_extensions_and_tweaks() {
         ("quinn", 0.0),
     ];
     download(&class, LabPart::Lab3A, "autolab-final", &points);
+    let output = run(&class, "autolab-1-at-close", AUTOLAB_ARGS, 1);
+    class.answer(&output, "its 27.5 stays instead of the new 25");
     let output = run(&class, "autolab-1-at-close", AUTOLAB_ARGS, 0);
     assert_eq!(
         class.points().join(","),
@@ -188,6 +193,8 @@ fn an_autolab_class_keeps_its_extensions_and_tweaks() {
     );
     assert_contains(&output, "Nothing new to import");
 
+    let output = run(&class, "autolab-5-after-regrade-all", AUTOLAB_ARGS, 1);
+    class.answer(&output, "Mateo Núñez gets 27.5");
     let output = run(&class, "autolab-5-after-regrade-all", AUTOLAB_ARGS, 0);
     assert_contains(&output, "3-autolab.csv (students: 3)");
     run(&class, "autolab-with-hand-graded-problem", AUTOLAB_ARGS, 0);

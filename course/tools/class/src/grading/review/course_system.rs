@@ -1,46 +1,92 @@
 //! Decides whether a grade that the course system already has stands, or is replaced.
 
-use super::GradeReview;
+use super::{GradeReview, Obstacle};
 use crate::grading::applied_corrections::Column;
 use crate::grading::grades::round;
 use crate::import::grade_book::is_same_score;
 use crate::ledger::attempt::Decision;
-use crate::ledger::doubt::Doubt;
+use crate::ledger::doubt::{Doubt, Reading};
+use crate::ledger::journal::Contradiction;
 use grade::GradingResult;
 
 impl GradeReview<'_> {
     /// Returns the points of a grade in the course system that stands instead of the computed one.
-    pub(super) fn find_standing_points(&self) -> Result<Option<f64>, Doubt> {
+    /// Fails if the two differ, and the instructor has yet to choose between them.
+    pub(super) fn find_standing_points(&self) -> Result<Option<f64>, Contradiction> {
         if self.is_zeroed() {
             return Ok(Some(0.0));
         }
         let Some(entered) = self.find_entered_points() else {
             return Ok(None);
         };
-        let new_corrections = self.given.new_corrections(self.record);
-        if let Some(confirmed) = &self.record.corrections.confirmed
-            && new_corrections.contains(&Column::Confirmed)
-        {
-            return Ok((confirmed.value != self.points).then_some(entered));
-        }
-        let Some(conflict) = self.find_conflict(entered, &new_corrections) else {
+        if self.is_locked() || entered == self.points {
             return Ok(Some(entered));
+        }
+        if let Some(confirmed) = &self.record.corrections.confirmed {
+            // An older line cannot replace a grade, which may have been entered since.
+            let is_new = self.has_new_correction(Column::Confirmed);
+            if is_new && confirmed.value == self.points {
+                return Ok(None);
+            }
+            if is_same_score(confirmed.value, entered) && (is_new || self.has_same_result()) {
+                return Ok(Some(entered));
+            }
+        }
+        Err(Contradiction {
+            entered_points: entered,
+            new_points: self.points,
+        })
+    }
+
+    /// Returns what to ask about a `contradiction`, given the outcome of the `other_checks`.
+    ///
+    /// Confirming the new points also settles every other doubt about them. So the contradiction is
+    /// listed for `--accept-new-grades` only if there is no such doubt.
+    pub(super) fn ask_about(
+        &self,
+        contradiction: Contradiction,
+        other_checks: Result<(), Obstacle>,
+    ) -> Obstacle {
+        let entered = contradiction.entered_points;
+        let is_confirming = |one: &Reading| one.line.iter().any(|cell| cell.0 == "confirmed");
+        let mut doubt = match (other_checks, self.record.adjustment()) {
+            (Err(Obstacle::Doubt(doubt)), _) if doubt.readings.iter().any(is_confirming) => doubt,
+            (Err(obstacle), _) => return obstacle,
+            (Ok(()), Some(points)) if self.has_new_correction(Column::Adjustment) => {
+                let fact = format!(
+                    "there is a new adjustment of {points:+} points (out of {})",
+                    self.max_points()
+                );
+                let condition = "the adjustment is added to the grade in the course system";
+                let readings = [
+                    self.confirming("the tests and corrections.csv decide"),
+                    self.adjusting_to(condition, (entered + points).max(0.0)),
+                ];
+                Doubt::new(fact, readings)
+            }
+            (Ok(()), _) => return Obstacle::Contradiction(contradiction),
         };
         let grade = self.given.scheme.to_grade(entered);
-        let fact =
-            format!("the course system has a grade of {grade} that no run gave, but {conflict}");
-        let mut readings = vec![
-            self.reading("the grade in the course system stays")
-                .with_cell("confirmed", entered),
-            self.confirming("the tests and corrections.csv decide instead"),
-        ];
-        if let Some(points) = self.record.adjustment()
-            && new_corrections.contains(&Column::Adjustment)
-        {
-            let condition = "the adjustment is added to the grade in the course system";
-            readings.push(self.adjusting_to(condition, (entered + points).max(0.0)));
-        }
-        Err(Doubt::new(fact, readings))
+        doubt.fact += &format!("; also, the course system has a grade of {grade} that no run gave");
+        let keeping = self.reading("the grade in the course system stays");
+        doubt.readings.push(keeping.with_cell("confirmed", entered));
+        doubt.into()
+    }
+
+    fn has_new_correction(&self, column: Column) -> bool {
+        self.given.new_corrections(self.record).contains(&column)
+    }
+
+    /// Returns whether the course system's grade has already stood against this result.
+    fn has_same_result(&self) -> bool {
+        let Some(previous) = self.given.find(&self.record.name) else {
+            return false;
+        };
+        // The points of only one reading of a doubt are stored.
+        let may_be_other_reading = previous.has_assumption
+            && !self.given.has_new_solution(self.record)
+            && !self.has_new_correction(Column::Adjustment);
+        previous.was_overridden() && (previous.points == self.points || may_be_other_reading)
     }
 
     pub(super) fn describe_standing_grade(&self, points: f64) -> String {
@@ -93,40 +139,6 @@ impl GradeReview<'_> {
         let results = self.grade.test_results.as_ref();
         let added = results.map_or(0.0, |results| points_for_shared_tests(results, is_empty));
         formula.total(existing + added, self.policy).map(round)
-    }
-
-    /// Returns a clause about something that the `entered` points may not allow for.
-    fn find_conflict(&self, entered: f64, new_corrections: &[Column]) -> Option<String> {
-        let previous = self.given.find(&self.record.name);
-        if previous.is_some_and(|one| one.points == self.points && one.was_overridden()) {
-            return None;
-        }
-        if let Some(points) = self.record.adjustment()
-            && new_corrections.contains(&Column::Adjustment)
-        {
-            return Some(format!(
-                "there is also a new adjustment of {points:+} points (out of {})",
-                self.max_points()
-            ));
-        }
-        if previous.is_some_and(|one| one.points != self.points && !one.has_assumption)
-            && !new_corrections.is_empty()
-        {
-            return Some("there is also a new correction".to_string());
-        }
-        let graded = self.record.graded_attempt()?;
-        let may_be_for_other_work = match (self.given.autolab_export(), previous) {
-            (Some(export), _) => {
-                export.submission_time(self.record.student) != graded.submission.timestamp()
-            }
-            (None, Some(_)) => self.given.has_new_solution(self.record),
-            // Missing work often gets a zero at the deadline.
-            (None, None) => {
-                entered == 0.0 && graded.is_late()
-                    || self.given.grade_book?.needs_grading(self.record.student)
-            }
-        };
-        may_be_for_other_work.then(|| format!("it may not be meant for {}", graded.describe()))
     }
 
     /// Returns what our tests gave to the upload that Autolab's grade export describes, for the
