@@ -4,13 +4,14 @@
 use repository_tests::{assert_no_problems, read_file, tracked_files};
 use std::collections::BTreeSet;
 
-const PAGES_WITH_COMMANDS: [&str; 11] = [
+const PAGES_WITH_COMMANDS: [&str; 12] = [
     "README.md",
     "course/README.md",
     "course/docs/adapting.md",
     "course/docs/autograders.md",
     "course/docs/cargo-grading.md",
     "course/docs/class.md",
+    "course/docs/class-reference.md",
     "course/docs/grading-policies.md",
     "course/docs/hidden-tests.md",
     "course/docs/next-lab.md",

@@ -16,7 +16,10 @@ fn students(files: &[impl AsRef<str>]) -> Vec<String> {
 #[test]
 fn the_help_and_the_guide_name_every_system() {
     let help = Arguments::command().render_long_help().to_string();
-    for text in [help.as_str(), include_str!("../../../../docs/class.md")] {
+    for text in [
+        help.as_str(),
+        include_str!("../../../../docs/class-reference.md"),
+    ] {
         let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
         for system in COURSE_SYSTEMS
             .iter()
