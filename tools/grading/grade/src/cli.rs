@@ -3,11 +3,11 @@
 use crate::console::print_error;
 use crate::job::GradingJob;
 use crate::options::Options;
-use crate::reaper;
 use crate::report::gradescope::GradescopeOptions;
-use crate::sandbox::{self, SandboxPolicy};
 use anyhow::{Context, Result, ensure};
 use clap::{Parser, Subcommand};
+use sandbox::SandboxPolicy;
+use sandbox::reaper;
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};

@@ -5,12 +5,12 @@
 //! If the hunt finds neither, a few trials are repeated with stricter checks. This is called the
 //! audit, and its findings are shown to the student but cost no points.
 
-use crate::reaper;
 use crate::time_budget::MAX_SHRINK_TIME;
 use anyhow::Result;
 use harness::{Failure, FailureKind};
 use hunt::{Finding, FinishedSearch, FinishedTrial, Search, Trial};
 use parking_lot::Mutex;
+use sandbox::reaper;
 use std::time::{Duration, Instant};
 
 /// The maximum number of trials that run in parallel. An autograder job has two cores, and other

@@ -654,7 +654,7 @@ impl Options {
     /// Fails if a submission could change the user's files, unless the user accepts that.
     pub(crate) fn validate_sandbox(&self) -> Result<()> {
         ensure!(
-            self.no_sandbox || crate::sandbox::can_protect_files(),
+            self.no_sandbox || sandbox::can_protect_files(),
             "this machine has no sandbox, so a submission could change your files. Nothing was \
              run. Grade on Linux 5.13 or newer with Landlock enabled. To accept the risk, add \
              --no-sandbox to the grader's options, or NO_SANDBOX=1 to make."

@@ -3,20 +3,12 @@
 use procfs_core::process::Stat;
 use procfs_core::{FromRead, LoadAverage};
 use rustix::process::{Resource, getrlimit};
-use std::fs;
+use sandbox::reaper::all_processes;
 use std::time::Duration;
 
 /// Reads the entry for this process. Returns `None` on systems without `/proc`.
 pub fn current_process() -> Option<Stat> {
     Stat::from_file("/proc/self/stat").ok()
-}
-
-/// Reads the entries for all processes. Zombies are included, because a process whose main thread
-/// has exited may still have other threads.
-pub fn all_processes() -> impl Iterator<Item = Stat> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    // This fails if the entry is not a process or the process has just exited.
-    entries.filter_map(|entry| Stat::from_file(entry.path().join("stat")).ok())
 }
 
 /// Returns the CPU time of a process and of the children that it has waited for, in clock ticks.
@@ -60,12 +52,6 @@ pub fn process_headroom(uid: u32) -> Option<u64> {
 pub fn machine_thread_count() -> Option<u64> {
     let load = LoadAverage::from_file("/proc/loadavg").ok()?;
     Some(load.max.into())
-}
-
-/// Returns whether Linux is configured not to overcommit memory. An allocation can then fail just
-/// because other processes have reserved the machine's memory.
-pub fn is_overcommit_disabled() -> bool {
-    fs::read_to_string("/proc/sys/vm/overcommit_memory").is_ok_and(|mode| mode.trim() == "2")
 }
 
 #[cfg(test)]

@@ -5,9 +5,7 @@ use crate::hunt_stage::TrialChecks;
 use crate::machine_failure::{self, LowSystemLimits, is_crash};
 use crate::options::{Clock, Options};
 use crate::procfs;
-use crate::reaper;
 use crate::results::{PassedRun, REVIEW_MARKER, Reason};
-use crate::sandbox::{self, ProcessKind, SandboxPolicy};
 use crate::sanitize::OutputBuffer;
 use crate::work_dir::WorkDir;
 use anyhow::{Context, Result, bail};
@@ -18,6 +16,8 @@ use harness::{
 use hunt::{FinishedTrial, Trial};
 use lab::{Lab, LabPart};
 use rustix::process::getuid;
+use sandbox::reaper;
+use sandbox::{ProcessKind, SandboxPolicy};
 use std::path::Path;
 use std::process::ExitStatus;
 use std::time::Duration;

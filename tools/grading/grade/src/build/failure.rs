@@ -8,7 +8,7 @@ use super::compiler_errors;
 use super::sandboxed_cargo::COMPILER_MEMORY_BYTES;
 use crate::machine_failure::contains_any;
 use crate::results::Reason;
-use crate::sandbox::{self, MAX_WRITTEN_FILE_BYTES};
+use sandbox::MAX_WRITTEN_FILE_BYTES;
 
 /// The messages with which Rust's runtime, LLVM and the C++ library report a failed allocation.
 const OUT_OF_MEMORY_MESSAGES: [&str; 3] = ["memory allocation of", "out of memory", "bad_alloc"];

@@ -3,9 +3,9 @@
 use super::cargo_home;
 use super::toolchain::Toolchain;
 use crate::procfs;
-use crate::sandbox::{self, ProcessKind, SandboxPolicy};
 use crate::work_dir::WorkDir;
 use anyhow::{Context, Result, ensure};
+use sandbox::{ProcessKind, SandboxPolicy};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 

@@ -3,8 +3,8 @@
 use super::cargo_home;
 use super::sandboxed_cargo::SandboxedCargo;
 use super::toolchain::Toolchain;
-use crate::sandbox::is_denied_despite_rule;
 use anyhow::{Result, ensure};
+use sandbox::is_denied_despite_rule;
 use std::path::Path;
 
 const USUAL_CAUSE: &str =

@@ -1,12 +1,14 @@
 //! Kills the processes that a test or a build leaves behind.
 //!
 //! Killing a test's process group would miss any process that has left the group. On Linux, the
-//! grader therefore becomes a subreaper, so every process that a test starts remains a descendant
-//! of the grader. The user's other processes are not descendants and are never killed. On other
-//! systems, the grader cannot find its descendants.
+//! caller therefore becomes a subreaper, so every process that a test starts remains a descendant
+//! of the caller. The user's other processes are not descendants and are never killed. On other
+//! systems, the caller cannot find its descendants.
 
-use crate::procfs;
+use procfs_core::FromRead;
+use procfs_core::process::Stat;
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, wait};
+use std::fs;
 use std::time::{Duration, Instant};
 
 /// How long to keep trying to kill descendants. An unkillable process must not block the result.
@@ -15,7 +17,7 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 const KILL_RETRY_DELAY: Duration = Duration::from_millis(2);
 
 /// Makes this process the parent of any descendant whose own parent exits. Such an orphan would
-/// otherwise go to `init`, and the grader could no longer find it.
+/// otherwise go to `init`, and this process could no longer find it.
 pub fn become_subreaper() {
     // If this fails, only processes that have left their process group can escape.
     #[cfg(all(target_os = "linux", not(as_macos)))]
@@ -48,9 +50,17 @@ pub fn kill_descendants() {
     }
 }
 
+/// Reads the entries for all processes. Zombies are included, because a process whose main thread
+/// has exited may still have other threads.
+pub fn all_processes() -> impl Iterator<Item = Stat> {
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    // This fails if the entry is not a process or the process has just exited.
+    entries.filter_map(|entry| Stat::from_file(entry.path().join("stat")).ok())
+}
+
 /// Returns all descendants of this process, in breadth-first order.
 fn find_descendants() -> Vec<Pid> {
-    let mut unvisited = Vec::from_iter(procfs::all_processes());
+    let mut unvisited = Vec::from_iter(all_processes());
     let mut tree = vec![getpid().as_raw_nonzero().get()];
     let mut next = 0;
     while let Some(&parent) = tree.get(next) {

@@ -25,6 +25,7 @@
 
 #[cfg(all(target_os = "linux", not(as_macos)))]
 mod linux;
+pub mod reaper;
 #[cfg(all(
     target_os = "linux",
     not(as_macos),
@@ -32,7 +33,6 @@ mod linux;
 ))]
 mod seccomp;
 
-use crate::procfs;
 use clap::{Args, ValueEnum};
 use rustix::process::{Resource, getrlimit};
 use std::ffi::OsString;
@@ -140,7 +140,9 @@ pub fn describe_lower_memory_limit(memory_bytes: u64) -> Option<String> {
             "the system limited the address space to {mib} MiB (ulimit -v)"
         ));
     }
-    if procfs::is_overcommit_disabled() {
+    // Without overcommit, an allocation can fail because other processes have reserved the memory.
+    let overcommit_mode = std::fs::read_to_string("/proc/sys/vm/overcommit_memory");
+    if overcommit_mode.is_ok_and(|mode| mode.trim() == "2") {
         return Some("the system rationed memory (vm.overcommit_memory=2)".to_string());
     }
     let limit = getrlimit(Resource::Data).current?;
