@@ -17,7 +17,7 @@ use hunt::{FinishedTrial, Trial};
 use lab::{Lab, LabPart};
 use rustix::process::getuid;
 use sandbox::reaper;
-use sandbox::{ProcessKind, SandboxPolicy};
+use sandbox::{ProcessKind, SandboxPolicy, TcpAccess};
 use std::path::Path;
 use std::process::ExitStatus;
 use std::time::Duration;
@@ -209,6 +209,7 @@ impl TestRunner<'_> {
             max_processes: existing_threads + self.options.processes,
             readable: vec![self.binary.into(), workspace.clone()],
             writable: vec![scratch.into()],
+            tcp: TcpAccess::None,
             user: self.user,
             command_line: vec![self.binary.into()],
         });

@@ -2,12 +2,12 @@
 
 #![cfg(all(target_os = "linux", not(as_macos)))]
 
-use libc::{EACCES, ENOSYS, EPERM, c_long};
+use libc::{EACCES, ENOSYS, EOPNOTSUPP, EPERM, c_long};
 use rustix::process::getuid;
 use seccompiler::{BpfProgram, SeccompAction, SeccompFilter};
 use std::fs::{self, File};
 use std::io;
-use std::net::{TcpStream, UdpSocket};
+use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, chown, symlink};
 use std::os::unix::net::{UnixDatagram, UnixListener, UnixStream};
 use std::os::unix::process::CommandExt;
@@ -18,6 +18,9 @@ use tempfile::TempDir;
 
 /// The environment variable that tells [`probe_sandbox`] which directory to work in.
 const PROBE_DIR_ENV_VAR: &str = "SANDBOX_PROBE_DIR";
+
+/// The environment variable with the address of a listener that [`probe_sandbox`] may connect to.
+const PROBE_ADDRESS_ENV_VAR: &str = "SANDBOX_PROBE_ADDRESS";
 
 /// The error number that [`probe_sandbox`] prints for an operation that succeeded.
 const SUCCESS_ERRNO: i32 = 0;
@@ -39,6 +42,30 @@ const FORBIDDEN_SYSCALLS: [(&str, c_long, usize); 6] = [
     ),
 ];
 
+/// The name, number and arguments of system calls that must fail with `EPERM` in every sandbox that
+/// cannot open connections. Each has an invalid descriptor, process or address, and so does nothing.
+const ESCAPING_SYSCALLS: [(&str, c_long, [i32; 4]); 12] = {
+    use libc::*;
+    [
+        ("TIOCSTI", SYS_ioctl, [-1, TIOCSTI as i32, 0, 0]),
+        ("TIOCLINUX", SYS_ioctl, [-1, TIOCLINUX as i32, 0, 0]),
+        ("prlimit", SYS_prlimit64, [i32::MAX, 0, 0, 0]),
+        ("truncate", SYS_truncate, [0; 4]),
+        ("O_TRUNC", SYS_openat, [-1, 0, O_TRUNC, 0]),
+        ("O_TRUNC, mode 3", SYS_openat, [-1, 0, O_TRUNC | 3, 0]),
+        ("datagram pair", SYS_socketpair, [AF_UNIX, SOCK_DGRAM, 0, 0]),
+        ("raw pair", SYS_socketpair, [AF_UNIX, SOCK_RAW, 0, 0]),
+        ("sendto", SYS_sendto, [-1, 0, 0, MSG_FASTOPEN]),
+        ("sendmsg", SYS_sendmsg, [-1, 0, MSG_FASTOPEN, 0]),
+        ("sendmmsg", SYS_sendmmsg, [-1, 0, 0, MSG_FASTOPEN]),
+        (
+            "unknown protocol",
+            SYS_socket,
+            [AF_INET, SOCK_STREAM | SOCK_CLOEXEC, -1, 0],
+        ),
+    ]
+};
+
 /// The name, number and first argument of system calls that must fail with `ENOSYS` in a test.
 const UNIMPLEMENTED_SYSCALLS: [(&str, c_long, usize); 3] = [
     ("clone3", libc::SYS_clone3, 0),
@@ -52,10 +79,11 @@ fn temp_dir() -> TempDir {
 
 /// Returns a `grade confine` command, to which the caller adds the program to run.
 ///
-/// `kind` is "test" or "compiler". A test may only read `dir`, and a compiler may also write to it.
+/// `kind` is "test", "compiler" or "workspace", and may be followed by options. A test may only
+/// read `dir`, and the others may also write to it.
 fn sandboxed_command(kind: &str, readable: &[&Path], dir: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
-    command.args(["confine", kind, "1000000"]);
+    command.arg("confine").args(kind.split(' ')).arg("1000000");
     for path in readable {
         command.arg("--read").arg(path);
     }
@@ -85,9 +113,11 @@ fn probe_sandbox() {
     println!();
 
     print_errno("udp", UdpSocket::bind("127.0.0.1:0"));
-    print_errno("tcp", TcpStream::connect("127.0.0.1:9"));
+    let address = std::env::var(PROBE_ADDRESS_ENV_VAR).expect("the calling test sets it");
+    print_errno("tcp", TcpStream::connect(address));
+    print_errno("tcp listen", TcpListener::bind("127.0.0.1:0"));
     print_errno("unix listen", UnixListener::bind(dir.join("socket")));
-    print_errno("unix connect", UnixStream::connect("/run/none"));
+    print_errno("unix connect", UnixStream::connect(dir.join("socket")));
     print_errno("unix datagram", UnixDatagram::unbound());
     print_errno("socketpair", UnixStream::pair());
 
@@ -114,8 +144,13 @@ fn probe_sandbox() {
     print_errno("symlink", symlink("file", dir.join("link")));
 
     for (name, number, argument) in FORBIDDEN_SYSCALLS.into_iter().chain(UNIMPLEMENTED_SYSCALLS) {
-        print_errno(name, raw_syscall(number, argument));
+        print_errno(name, raw_syscall(number, [argument, 0, 0, 0]));
     }
+    for (name, number, arguments) in ESCAPING_SYSCALLS {
+        print_errno(name, raw_syscall(number, arguments.map(|one| one as usize)));
+    }
+    print_errno("fchown", raw_syscall(libc::SYS_fchown, [usize::MAX; 4]));
+    print_errno("setxattr", raw_syscall(libc::SYS_setxattr, [0; 4]));
 }
 
 fn print_errno<T>(operation: &str, result: io::Result<T>) {
@@ -126,11 +161,11 @@ fn print_errno<T>(operation: &str, result: io::Result<T>) {
     println!("{operation}: {errno}");
 }
 
-/// Makes a system call whose first argument is `argument` and whose other arguments are 0.
-fn raw_syscall(number: c_long, argument: usize) -> io::Result<()> {
+/// Makes a system call whose arguments after the first four are 0.
+fn raw_syscall(number: c_long, [a, b, c, d]: [usize; 4]) -> io::Result<()> {
     // SAFETY: With the arguments in the tables above, none of the calls accesses this process's
     // memory or changes its state.
-    let result = unsafe { libc::syscall(number, argument, 0, 0, 0, 0, 0) };
+    let result = unsafe { libc::syscall(number, a, b, c, d, 0, 0) };
     if result == -1 {
         Err(io::Error::last_os_error())
     } else {
@@ -138,16 +173,19 @@ fn raw_syscall(number: c_long, argument: usize) -> io::Result<()> {
     }
 }
 
-/// Runs [`probe_sandbox`] as a sandboxed "test" or "compiler", and returns its output.
+/// Runs [`probe_sandbox`] in a sandbox of the given `kind`, and returns its output.
 fn run_probe_in_sandbox(kind: &str) -> String {
     let dir = temp_dir();
     fs::write(dir.path().join("file"), "").expect("cannot write a file");
     let this_binary = std::env::current_exe().expect("cannot find the test binary");
+    let listener = TcpListener::bind("127.0.0.1:0").expect("cannot listen");
+    let address = listener.local_addr().expect("it has an address");
     let mut command = sandboxed_command(kind, &[&this_binary], dir.path());
     command
         .arg(&this_binary)
         .args(["--exact", "probe_sandbox", "--ignored"])
         .args(["--nocapture", "--test-threads=1"])
+        .env(PROBE_ADDRESS_ENV_VAR, address.to_string())
         .env(PROBE_DIR_ENV_VAR, dir.path());
     run_for_stdout(&mut command)
 }
@@ -187,6 +225,34 @@ fn a_compiler_can_change_its_files_but_cannot_open_sockets() {
     assert_errno(&output, SUCCESS_ERRNO, &["socketpair"]);
     assert_errno(&output, EPERM, &["udp", "tcp", "unix listen"]);
     assert_errno(&output, EPERM, &["ptrace", "io_uring_setup"]);
+}
+
+#[test]
+fn no_program_can_type_into_the_terminal_or_get_around_landlock() {
+    for kind in ["test", "compiler", "workspace", "workspace --tcp listen"] {
+        let output = run_probe_in_sandbox(kind);
+        assert_errno(&output, EPERM, &ESCAPING_SYSCALLS.map(|(name, ..)| name));
+    }
+}
+
+#[test]
+fn a_workspace_gets_a_debugger_and_only_the_sockets_that_it_asks_for() {
+    for (tcp, listen_errno, connect_errno) in [
+        ("none", EPERM, EPERM),
+        ("listen", SUCCESS_ERRNO, EPERM),
+        ("connect", SUCCESS_ERRNO, SUCCESS_ERRNO),
+    ] {
+        let output = run_probe_in_sandbox(&format!("workspace --tcp {tcp}"));
+        assert_errno(&output, listen_errno, &["tcp listen"]);
+        assert_errno(&output, connect_errno, &["tcp"]);
+        assert_errno(&output, EPERM, &["udp", "unix listen", "unix connect"]);
+        assert_errno(&output, EPERM, &["mount", "io_uring_setup"]);
+        // The call was ignored. The kernel would have rejected its descriptor.
+        assert_errno(&output, SUCCESS_ERRNO, &["fchown"]);
+        assert_errno(&output, EOPNOTSUPP, &["setxattr"]);
+        // The call was allowed, but there is no such process.
+        assert_errno(&output, libc::ESRCH, &["ptrace"]);
+    }
 }
 
 /// A sandboxed test inherits only stdin, stdout and stderr, and its files have a size limit. These

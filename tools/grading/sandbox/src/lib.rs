@@ -1,17 +1,18 @@
 //! The sandbox in which student code is compiled and run.
 //!
-//! The grader starts a second copy of itself with the hidden `confine` subcommand. That process
-//! drops its privileges and then calls `exec` on the real program. On Linux 5.13 or later, Landlock
-//! ensures that the program and all its descendants:
+//! The grader, or the instructors' launcher, starts a second copy of itself with the hidden
+//! `confine` subcommand. That process drops its privileges and then calls `exec` on the real
+//! program. On Linux 5.13 or later, Landlock ensures that the program and all its descendants:
 //!
 //! - read and execute only system files and the files that the [`SandboxPolicy`] allows;
 //! - write only to `/dev/null` and the policy's writable directories;
-//! - cannot open TCP connections or listen on TCP ports (Linux 6.7);
+//! - cannot read the memory or the environment of other processes;
+//! - cannot use TCP, unless the policy allows it (Linux 6.7);
 //! - cannot use `ioctl` on devices (Linux 6.10);
 //! - cannot signal other processes or connect to their abstract Unix sockets (Linux 6.12).
 //!
 //! A seccomp filter, available on x86-64 and aarch64, covers the rest. The program cannot open
-//! sockets or inspect other processes, and a test cannot change a file's mode, owner or times.
+//! other sockets or type into the terminal, and a test cannot change a file's mode, owner or times.
 //!
 //! The program inherits only stdin, stdout and stderr. Resource limits cap its threads, the size
 //! of the files that it writes, and a compiler's memory.
@@ -40,11 +41,47 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-/// The hidden subcommand of `grade` that runs [`enter_and_exec`].
+/// The hidden subcommand that runs [`enter_and_exec`].
 const SANDBOX_SUBCOMMAND: &str = "confine";
 
 /// The size limit for each file that a program writes. It is many times more than a build needs.
 pub const MAX_WRITTEN_FILE_BYTES: u64 = 256 << 20;
+
+/// The system paths that every sandboxed program may read.
+///
+/// From `/etc` and `/dev`, this lists only the entries that compilers and the C library need. Some
+/// other entries in those directories are secret, and a compiler that runs as root could otherwise
+/// read them.
+const READABLE_SYSTEM_PATHS: &[&str] = &[
+    "/usr",
+    "/bin",
+    "/lib",
+    "/lib32",
+    "/lib64",
+    "/nix/store",
+    "/proc",
+    "/sys/fs/cgroup",
+    "/etc/alternatives",
+    "/etc/clang",
+    "/etc/group",
+    "/etc/ld.so.cache",
+    "/etc/ld.so.conf",
+    "/etc/ld.so.conf.d",
+    "/etc/ld.so.preload",
+    "/etc/ld-nix.so.preload",
+    "/etc/localtime",
+    "/etc/lsb-release",
+    "/etc/nsswitch.conf",
+    "/etc/os-release",
+    "/etc/passwd",
+    "/etc/timezone",
+    "/dev/full",
+    "/dev/null",
+    "/dev/random",
+    "/dev/tty",
+    "/dev/urandom",
+    "/dev/zero",
+];
 
 /// The kind of program in the sandbox. Tests are restricted more than compilers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -53,6 +90,20 @@ pub enum ProcessKind {
     Compiler,
     /// A test binary.
     Test,
+    /// A command such as `make`, which builds, runs and debugs tests. Its processes may trace each
+    /// other and set the times of files. The only mode that they can give a file is 0700.
+    Workspace,
+}
+
+/// What a program may do with TCP.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum TcpAccess {
+    /// Nothing.
+    None,
+    /// Accept connections.
+    Listen,
+    /// Accept and open connections.
+    Connect,
 }
 
 /// A program to run in the sandbox, with its resource limits and the paths that it may access.
@@ -71,6 +122,9 @@ pub struct SandboxPolicy {
     /// Directories that the program may read and modify.
     #[arg(long = "write")]
     pub writable: Vec<PathBuf>,
+    /// What the program may do with TCP.
+    #[arg(long, default_value = "none")]
+    pub tcp: TcpAccess,
     /// The user and group ID to run as. By default, the program runs as the grader's user.
     #[arg(long)]
     pub user: Option<u32>,
@@ -82,7 +136,7 @@ pub struct SandboxPolicy {
 /// Returns a command that runs the policy's program in the sandbox. Any arguments that the caller
 /// adds are passed on to that program.
 pub fn sandboxed_command(policy: &SandboxPolicy) -> Command {
-    let grader = if cfg!(all(target_os = "linux", not(as_macos))) {
+    let this_program = if cfg!(all(target_os = "linux", not(as_macos))) {
         // This path refers to the running binary even if its file has been replaced.
         PathBuf::from("/proc/self/exe")
     } else {
@@ -91,10 +145,16 @@ pub fn sandboxed_command(policy: &SandboxPolicy) -> Command {
     let kind = match policy.kind {
         ProcessKind::Compiler => "compiler",
         ProcessKind::Test => "test",
+        ProcessKind::Workspace => "workspace",
     };
-    let mut command = Command::new(grader);
+    let tcp = match policy.tcp {
+        TcpAccess::None => "none",
+        TcpAccess::Listen => "listen",
+        TcpAccess::Connect => "connect",
+    };
+    let mut command = Command::new(this_program);
     command
-        .args([SANDBOX_SUBCOMMAND, kind])
+        .args([SANDBOX_SUBCOMMAND, kind, "--tcp", tcp])
         .arg(policy.max_processes.to_string());
     if let Some(bytes) = policy.max_data_bytes {
         command.arg("--max-data-bytes").arg(bytes.to_string());
@@ -176,6 +236,28 @@ pub fn can_protect_files() -> bool {
     return linux::landlock_status() != landlock::RulesetStatus::NotEnforced;
     #[cfg(any(as_macos, not(target_os = "linux")))]
     false
+}
+
+/// Returns whether a sandboxed program can rename a file into another directory, which Landlock
+/// forbids before Linux 5.19. This tries it in the temporary directory `scratch`.
+pub fn can_rename_between_dirs(scratch: &Path) -> bool {
+    #[cfg(all(target_os = "linux", not(as_macos)))]
+    return linux::can_rename_between_dirs(scratch);
+    #[cfg(any(as_macos, not(target_os = "linux")))]
+    {
+        let _ = scratch;
+        true
+    }
+}
+
+/// Returns whether every sandboxed program may read `path`.
+pub fn is_system_path(path: &Path) -> bool {
+    let Ok(path) = path.canonicalize() else {
+        return false;
+    };
+    READABLE_SYSTEM_PATHS
+        .iter()
+        .any(|dir| path.starts_with(dir))
 }
 
 /// Returns one warning for each part of the sandbox that this machine cannot enforce.

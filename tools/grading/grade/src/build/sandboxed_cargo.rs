@@ -5,7 +5,7 @@ use super::toolchain::Toolchain;
 use crate::procfs;
 use crate::work_dir::WorkDir;
 use anyhow::{Context, Result, ensure};
-use sandbox::{ProcessKind, SandboxPolicy};
+use sandbox::{ProcessKind, SandboxPolicy, TcpAccess};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -64,6 +64,7 @@ impl SandboxedCargo<'_> {
             max_processes: existing_threads + MAX_BUILD_THREADS,
             readable,
             writable: vec![work_dir.root().into()],
+            tcp: TcpAccess::None,
             user: None,
             command_line: vec![cargo.into()],
         });
