@@ -3,10 +3,15 @@
 GOALS = $(or $(MAKECMDGOALS),help)
 .PHONY: $(GOALS) in-sandbox
 
+# The sandbox can write only in target.
+export DATA ?= target/store-data
+export BACKUP ?= target/store.backup
+
 $(GOALS): in-sandbox
 	@:
 
-# Your browser or your Redis client must be able to reach these two.
-in-sandbox: export SHARES_NETWORK = $(filter play serve,$(GOALS))
+# Your browser must be able to reach `make play`, and the store's servers each other.
+STORE_TCP = $(if $(filter serve storm backup restore,$(GOALS)),connect)
+in-sandbox: export SANDBOX_TCP = $(or $(STORE_TCP),$(if $(filter play,$(GOALS)),listen))
 in-sandbox:
-	@.cargo/run $(MAKE) --no-print-directory --file=Makefile $(GOALS)
+	@.sandbox/run make --no-print-directory --file=Makefile $(GOALS)

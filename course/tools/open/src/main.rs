@@ -1,8 +1,8 @@
 //! `make open`: puts a submission's source files into a new handout, so that staff can debug it.
 //!
-//! The workspace runs that code in a sandbox. The code must also pass the grader's checks for
-//! forbidden code, except with `--minimal`, because the minimal handout has no rules. Compiling it
-//! runs none of it, because a submission has no build script or proc macro.
+//! The workspace compiles and runs that code in a sandbox. The code must also pass the grader's
+//! checks for forbidden code, except with `--minimal`, because the minimal handout has no rules.
+//! Compiling it runs none of it, because a submission has no build script or proc macro.
 #![forbid(unsafe_code)]
 
 mod sandbox;
@@ -24,12 +24,14 @@ const WORKSPACES_DIR: &str = "opened";
 /// The grader's `RUSTC_WRAPPER`, which saves each student crate's macro expansion and dep-info.
 const RUSTC_WRAPPER: &str = "tools/grading/grade/src/build/rustc-submission.sh";
 
+/// The script behind `lab::quiet_cargo`. The sandbox cannot read it in the clone.
+const QUIET_CARGO_SCRIPT: &str = include_str!("../../../../tools/testing/lab/quiet-cargo");
+
 const COMPILE_ERROR_WARNING: &str =
     "warning: the submission does not compile, so its macros may not have been checked";
 
-const EXCUSED_VIOLATION_WARNING: &str = "\
-warning: read the whole submission before you start cargo yourself. It has at least this code, which
-the full handout forbids:";
+const EXCUSED_VIOLATION_WARNING: &str =
+    "warning: the submission has at least this code, which the full handout forbids:";
 
 const SAME_RAFT_NOTE: &str = "\
 The submission already uses the provided Raft, so no second workspace is needed.
@@ -48,8 +50,8 @@ struct Cli {
     /// Replace the student's Raft with the provided one
     #[arg(long)]
     with_raft: bool,
-    /// Only --minimal, --hidden, --no-sandbox and the options that choose among a submission's
-    /// files have an effect.
+    /// Only --minimal, --full-handout, --hidden, --no-sandbox and the options that choose among a
+    /// submission's files have an effect.
     #[command(flatten)]
     grading: grade::Options,
 }
@@ -79,9 +81,8 @@ fn open(cli: &Cli) -> Result<()> {
     if let Some(hidden) = cli.grading.hidden_tests() {
         hidden.validate(part, Path::new("."))?;
     }
-    if !cli.grading.no_sandbox {
-        sandbox::ensure_available()?;
-    }
+    let uses_sandbox = !cli.grading.no_sandbox;
+    let launcher = uses_sandbox.then(sandbox::build_launcher).transpose()?;
     let mut solution = read_solution(cli)?;
     report_violations(cli, solution.violations())?;
 
@@ -94,6 +95,9 @@ fn open(cli: &Cli) -> Result<()> {
     }
 
     let mut workspace = create_workspace(cli)?;
+    if let Some(launcher) = launcher {
+        sandbox::install(&launcher, workspace.path())?;
+    }
     let own_errors = build(cli, &solution, workspace.path())?;
     let mut errors = own_errors.clone();
     if let Some(provided_raft) = provided_raft {
@@ -104,9 +108,6 @@ fn open(cli: &Cli) -> Result<()> {
     }
     if errors.is_none() {
         add_hidden_tests(cli, workspace.path())?;
-    }
-    if !cli.grading.no_sandbox {
-        sandbox::install(workspace.path())?;
     }
     workspace.disable_cleanup(true);
     let name = workspace.path().file_name().unwrap_or_default();
@@ -124,7 +125,7 @@ fn open(cli: &Cli) -> Result<()> {
     }
 
     println!("Opened the submission. To test it, run:\n  cd {folder}");
-    if lab::build_dir(workspace.path()) != workspace.path().join("target") {
+    if !uses_sandbox && lab::build_dir(workspace.path()) != workspace.path().join("target") {
         println!("  unset CARGO_TARGET_DIR CARGO_BUILD_TARGET_DIR");
     }
     match part {
@@ -147,6 +148,8 @@ fn format_make_settings(cli: &Cli) -> String {
     let mut settings = String::new();
     if cli.grading.is_minimal() {
         settings += " MINIMAL=1";
+    } else if cli.grading.is_full_handout() {
+        settings += " MINIMAL=0";
     }
     if cli.grading.no_sandbox {
         settings += " NO_SANDBOX=1";
@@ -230,13 +233,15 @@ fn create_workspace(cli: &Cli) -> Result<TempDir> {
 /// the compiler's errors, if any. Reports any forbidden code that the build reveals.
 fn build(cli: &Cli, solution: &Solution, workspace: &Path) -> Result<Option<String>> {
     solution.write_to(workspace)?;
-    let evidence = tempfile::tempdir_in(workspace)?;
+    let evidence = tempfile::tempdir_in(workspace.join("target"))?;
     let wrapper = evidence.path().join("rustc-wrapper");
     fs::copy(RUSTC_WRAPPER, &wrapper)?;
     fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755))?;
-    let output = build_command(cli, workspace)?
-        .env("RUSTC_WRAPPER", wrapper)
-        .env("GRADE_EVIDENCE_DIR", evidence.path())
+    let variables = [
+        format!("RUSTC_WRAPPER={}", wrapper.display()),
+        format!("GRADE_EVIDENCE_DIR={}", evidence.path().display()),
+    ];
+    let output = build_command(cli, workspace, &variables)
         .output()
         .context("cannot start cargo")?;
 
@@ -262,16 +267,22 @@ fn build(cli: &Cli, solution: &Solution, workspace: &Path) -> Result<Option<Stri
     Ok((!is_built).then(|| String::from_utf8_lossy(&output.stdout).into_owned()))
 }
 
-fn build_command(cli: &Cli, workspace: &Path) -> Result<Command> {
-    let mut cargo = lab::quiet_cargo(&std::env::current_dir()?);
-    cargo
-        .args(["build", "--test=test_test"])
+/// Returns a command that builds the tests. Each of the `variables` has the form `NAME=VALUE`.
+fn build_command(cli: &Cli, workspace: &Path, variables: &[String]) -> Command {
+    let mut command = Command::new("env");
+    if !cli.grading.no_sandbox {
+        command.args([sandbox::RUN_SCRIPT, "env"]);
+    }
+    command
+        .args(["CARGO_TARGET_DIR=target", "CARGO_BUILD_BUILD_DIR=target"])
+        .args(variables)
+        .args(["sh", "-c", QUIET_CARGO_SCRIPT, "quiet-cargo"])
+        .args(["--messages-to-stdout", "build", "--test=test_test"])
         .args((!cli.opens_minimal_handout()).then_some("--config=.config/quick.toml"))
         .args(["--package", cli.grading.part.lab().package()])
         .current_dir(workspace)
-        .env("CARGO_TARGET_DIR", "target")
-        .env("CARGO_BUILD_BUILD_DIR", "target");
-    Ok(cargo)
+        .stderr(Stdio::inherit());
+    command
 }
 
 /// Adds any hidden tests to the lab's. Like the grader, this leaves out a file for another part
@@ -283,7 +294,7 @@ fn add_hidden_tests(cli: &Cli, workspace: &Path) -> Result<()> {
     let part = cli.grading.part;
     let hidden_dir = hidden.install(part, "test_test", workspace)?;
     loop {
-        let output = build_command(cli, workspace)?.output()?;
+        let output = build_command(cli, workspace, &[]).output()?;
         if output.status.success() {
             return Ok(());
         }
@@ -295,7 +306,7 @@ fn add_hidden_tests(cli: &Cli, workspace: &Path) -> Result<()> {
     }
 }
 
-/// Runs one of the course's scripts, and returns its standard output.
+/// Runs a program, such as one of the course's scripts, and returns its standard output.
 fn run(script: &mut Command) -> Result<String> {
     let name = script.get_program().display().to_string();
     let output = script.stderr(Stdio::inherit()).output();

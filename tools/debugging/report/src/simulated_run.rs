@@ -11,6 +11,9 @@ use std::time::Duration;
 /// seed, so the commands that reproduce a run must select the same build.
 pub const QUICK_CONFIG_ENV_VAR: &str = "HARNESS_QUICK_CONFIG";
 
+/// In a submission that staff have opened, this names the script that runs a program in a sandbox.
+const SANDBOX_SCRIPT_ENV_VAR: &str = "HARNESS_SANDBOX_SCRIPT";
+
 /// The variables that add checks to a test. Without them, the replay of a failed run could pass.
 const STRICTER_CHECK_ENV_VARS: &[&str] = &["LAB_GRADED", "LAB_STRICT"];
 
@@ -278,7 +281,11 @@ fn current_binary_command() -> String {
         let cargo = cargo_test_command(non_empty_env_var(QUICK_CONFIG_ENV_VAR).as_deref());
         return format!("{cargo} -p {package}{features} --test {target} --");
     }
-    shell_quote(&path.display().to_string())
+    let binary = shell_quote(&path.display().to_string());
+    match non_empty_env_var(SANDBOX_SCRIPT_ENV_VAR) {
+        Some(script) => format!("{script} {binary}"),
+        None => binary,
+    }
 }
 
 /// Whether the current binary tests the student's `raft` or `kvraft` crate, as opposed to a tool.
