@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# interrupt.sh COMMAND...: presses Ctrl-C while a test of mock/cargo is stuck. Fails unless the
-# command and the test both end.
+# interrupt.sh COMMAND...: presses Ctrl-C while a test is stuck in a process that is named $MARK.
+# Fails unless the command and the test both end.
 set -eum
-export FAULT=stuck MARK=stuck-test-$$
+export FAULT=stuck MARK=${MARK:-stuck-test-$$}
 "$@" &
 job=$!
 timeout 60 sh -c "until pgrep -f ^$MARK; do sleep 0.1; done"
