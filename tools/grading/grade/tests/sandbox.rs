@@ -43,7 +43,7 @@ const FORBIDDEN_SYSCALLS: [(&str, c_long, usize); 6] = [
 ];
 
 /// The name, number and arguments of system calls that must fail with `EPERM` in every sandbox that
-/// cannot open connections. Each has an invalid descriptor, process or address, and so does nothing.
+/// cannot open connections. Each has an invalid argument, so it does nothing even if allowed.
 const ESCAPING_SYSCALLS: [(&str, c_long, [i32; 4]); 12] = {
     use libc::*;
     [
