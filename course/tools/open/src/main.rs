@@ -221,6 +221,7 @@ fn create_workspace(cli: &Cli) -> Result<TempDir> {
     if cli.opens_minimal_handout() {
         pack.arg("--minimal");
     } else {
+        pack.arg("--full-handout");
         unpack.args(["lab", "next", "handin", "play"]);
     }
     run(pack.arg(&handout))?;
