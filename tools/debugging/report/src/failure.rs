@@ -11,7 +11,7 @@
 
 use crate::analysis::diagnosis::{DIAGNOSIS_PREFIX, Diagnosis};
 use crate::analysis::text::wrap_line;
-use crate::event_history::{EventHistory, ExecutedCode, Mistake};
+use crate::event_history::{EventHistory, Mistake};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
@@ -121,7 +121,7 @@ pub struct Failure {
     pub hint: String,
     /// Further facts from the test, and the backtrace.
     pub details: String,
-    /// Bugs that the failure is not about, and the code that ran before it.
+    /// Bugs that the failure is not about.
     pub notes: String,
     /// Facts that are too long for a terminal, such as a full thread dump.
     pub appendix: String,
@@ -235,15 +235,6 @@ impl Failure {
         for summary in &history.also_seen {
             self.add_note(&wrap_line(ALSO_SEEN_PREFIX, summary));
         }
-        match (&history.executed_code, &mut self.diagnosis) {
-            (Some(ExecutedCode::OfDiagnosis(code)), Some(diagnosis)) => {
-                diagnosis.body = join_parts(&[&format_executed_code(code), &diagnosis.body]);
-            }
-            (Some(ExecutedCode::BeforeFailure(code)), _) => {
-                self.add_note(&format_executed_code(code))
-            }
-            _ => {}
-        }
     }
 
     /// Returns the headline and the summary of the diagnosis. For a timeout with a diagnosis, the
@@ -305,11 +296,6 @@ fn split_first_line(text: &str) -> (&str, &str) {
 /// Puts each part that is not empty on lines of its own.
 fn join_parts(parts: &[&str]) -> String {
     Vec::from_iter(parts.iter().copied().filter(|part| !part.is_empty())).join("\n")
-}
-
-/// Indents a list of functions, and its continuation lines further.
-fn format_executed_code(code: &str) -> String {
-    wrap_line("    ", code).replacen("  ", "", 1)
 }
 
 #[cfg(test)]

@@ -3,25 +3,15 @@
 use std::ffi::{c_int, c_void};
 use std::ops::Range;
 
-/// The place of the executable in memory.
-#[derive(Default)]
-pub(super) struct Executable {
-    /// The amount that the loader added to each address in the executable's file.
-    pub(super) load_bias: usize,
-    /// The addresses of the machine code.
-    pub(super) code: Range<usize>,
+/// Returns the addresses of the executable's machine code.
+pub(super) fn locate_code() -> Range<usize> {
+    let mut code: Range<usize> = 0..0;
+    // SAFETY: `read_first_object` expects a pointer to a `Range<usize>`.
+    unsafe { libc::dl_iterate_phdr(Some(read_first_object), (&raw mut code).cast()) };
+    code
 }
 
-impl Executable {
-    pub(super) fn locate() -> Executable {
-        let mut executable = Executable::default();
-        // SAFETY: `read_first_object` expects a pointer to an `Executable`.
-        unsafe { libc::dl_iterate_phdr(Some(read_first_object), (&raw mut executable).cast()) };
-        executable
-    }
-}
-
-/// A `dl_iterate_phdr` callback that fills in the [`Executable`] at `result`. It stops the
+/// A `dl_iterate_phdr` callback that stores the addresses of the code at `result`. It stops the
 /// iteration after the first object, which is the executable.
 unsafe extern "C" fn read_first_object(
     object: *mut libc::dl_phdr_info,
@@ -30,18 +20,17 @@ unsafe extern "C" fn read_first_object(
 ) -> c_int {
     // SAFETY: libc passes a valid object.
     let object = unsafe { &*object };
-    // SAFETY: libc passes on the pointer from `Executable::locate`, which waits for this call.
-    let executable = unsafe { &mut *result.cast::<Executable>() };
+    // SAFETY: libc passes on the pointer from `locate_code`, which waits for this call.
+    let code = unsafe { &mut *result.cast::<Range<usize>>() };
     // SAFETY: the object's program headers are in memory.
     let headers =
         unsafe { std::slice::from_raw_parts(object.dlpi_phdr, usize::from(object.dlpi_phnum)) };
     let is_code = |header: &&libc::Elf64_Phdr| {
         header.p_type == libc::PT_LOAD && header.p_flags & libc::PF_X != 0
     };
-    executable.load_bias = object.dlpi_addr as usize;
     if let Some(header) = headers.iter().find(is_code) {
         let start = (object.dlpi_addr + header.p_vaddr) as usize;
-        executable.code = start..start + header.p_memsz as usize;
+        *code = start..start + header.p_memsz as usize;
     }
     1
 }

@@ -8,7 +8,7 @@
 //!
 //! That saved 19% of the time for simulating 3A at commit c48ba3b0, and it changes no run.
 
-use super::executable::{Executable, set_code_writable};
+use super::executable::{locate_code, set_code_writable};
 use std::ops::Range;
 use std::ptr::{with_exposed_provenance, with_exposed_provenance_mut};
 
@@ -32,7 +32,7 @@ const PAGE_BYTES: usize = 4096;
 /// architectures, or if the kernel does not allow writable code.
 pub(crate) fn patch_executable() {
     if cfg!(target_arch = "x86_64") {
-        patch_code_range(Executable::locate().code);
+        patch_code_range(locate_code());
     }
 }
 

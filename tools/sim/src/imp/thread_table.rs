@@ -396,19 +396,13 @@ impl ThreadTable {
     }
 
     /// Wakes up to `max_count` threads that are waiting on the futex at `address`, in FIFO order.
-    /// Calls `on_wake` with the ID of each, and returns their number.
-    pub(crate) fn wake_futex(
-        &mut self,
-        address: usize,
-        max_count: usize,
-        on_wake: impl Fn(usize),
-    ) -> usize {
+    /// Returns their number.
+    pub(crate) fn wake_futex(&mut self, address: usize, max_count: usize) -> usize {
         let mut woken = 0;
         while woken < max_count
             && let Some(id) = self.futex_queues.first_waiter(address)
         {
             self.unpark(id, false);
-            on_wake(id);
             woken += 1;
         }
         woken

@@ -144,14 +144,6 @@ pub fn redirect_stderr_to_stdout() -> Result<()> {
     check_status(unsafe { libc::dup2(libc::STDOUT_FILENO, libc::STDERR_FILENO) })
 }
 
-/// Makes each read from `socket` fail after `timeout`.
-///
-/// # Errors
-/// Returns the system's error.
-pub fn set_read_timeout(socket: &Socket, timeout: Duration) -> Result<()> {
-    socket.set_read_timeout(Some(timeout))
-}
-
 /// A pipe or a socket whose reads fail with `WouldBlock` instead of blocking.
 #[derive(Debug)]
 pub struct NonblockingReader(File);
@@ -281,20 +273,6 @@ pub fn peak_memory() -> Option<u64> {
     };
     let unit_bytes = if cfg!(target_os = "macos") { 1 } else { 1024 };
     Some(u64::try_from(usage.ru_maxrss).ok()? * unit_bytes)
-}
-
-/// Makes the kernel kill this process once it has used `limit` of CPU time, in whole seconds.
-///
-/// # Errors
-/// Fails if the process already has a lower limit.
-pub fn limit_cpu_time(limit: Duration) -> Result<()> {
-    let seconds = limit.as_secs() as libc::rlim_t;
-    let limit = libc::rlimit {
-        rlim_cur: seconds,
-        rlim_max: seconds,
-    };
-    // SAFETY: the pointer is valid for reads.
-    check_status(unsafe { libc::setrlimit(libc::RLIMIT_CPU, &limit) })
 }
 
 /// Makes a write beyond the limit on file sizes (`ulimit -f`) fail, instead of killing the process.

@@ -10,7 +10,7 @@ pub use job::{GroupLeader, exit_cause};
 pub use parent_process::{parent_command_line, parent_current_dir};
 pub use pipes::{
     AsFd, BorrowedFd, NonblockingReader, OwnedFd, Socket, available_bytes, output_pipe,
-    set_read_timeout, socket_pair, wait_for_input, wait_for_stdin,
+    socket_pair, wait_for_input, wait_for_stdin,
 };
 pub use std::process::exit as exit_at_once;
 
@@ -117,11 +117,6 @@ pub fn available_memory() -> Option<u64> {
     // SAFETY: the pointer is valid for writes, and the struct states its length.
     check_status(unsafe { GlobalMemoryStatusEx(&mut memory) }).ok()?;
     Some(memory.ullAvailPhys)
-}
-
-/// Always fails, because only simulations limit their CPU time.
-pub fn limit_cpu_time(_limit: Duration) -> Result<()> {
-    Err(ErrorKind::Unsupported.into())
 }
 
 /// Always fails, because only the grader hides a test's memory.

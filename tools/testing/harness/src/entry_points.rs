@@ -50,5 +50,5 @@ pub fn run_with_time_limit(
 ///
 /// If so, [`run`] ignores the command line and runs the test that the parent process requests.
 pub fn is_child() -> bool {
-    protocol::was_started_as_child()
+    std::env::var_os(protocol::CHILD_ENV_VAR).is_some()
 }

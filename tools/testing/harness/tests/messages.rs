@@ -57,18 +57,6 @@ fn assert_located(evidence: &[String], event: &str, location: &str) {
     assert!(evidence.iter().any(is_match), "{evidence:#?}");
 }
 
-/// Returns the functions that `text` lists after `label`, each with its place, sorted by name.
-fn listed_functions(text: &str, label: &str) -> Vec<String> {
-    let Some((_, rest)) = text.split_once(&format!("{label}: ")) else {
-        return Vec::new();
-    };
-    let (list, _) = rest.split_once(")\n").unwrap();
-    let list = format!("{list})");
-    let mut functions = Vec::from_iter(list.split(',').map(|item| item.trim().to_string()));
-    functions.sort();
-    functions
-}
-
 /// Replaces each number that directly follows `marker` with `#`.
 fn mask_digits_after(marker: &str, text: &str) -> String {
     let mut parts = text.split(marker);
@@ -171,45 +159,6 @@ fn panic_in_a_call_to_a_server_is_about_that_server() {
 
 #[test]
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
-fn panic_lists_the_code_that_led_to_it_and_no_other() {
-    let source = include_str!("sample/executed_code.rs");
-    let expected = ["apply", "commit", "run_applier"].map(|name| {
-        let definition = format!("fn {name}(");
-        let position = source
-            .lines()
-            .position(|line| line.starts_with(&definition));
-        format!("{name} (executed_code.rs:{})", position.unwrap() + 1)
-    });
-    let binary = SampleBinaryCopy::create();
-    // The seeds interleave the threads in different ways.
-    for seed in ["1", "2", "3", "4", "5"] {
-        let env = [("LAB_SIM", "1"), ("LAB_SEED", seed)];
-        let text = binary.run("panics_after_a_wakeup", &env).text;
-        let listed = listed_functions(&text, "code that ran just before");
-        assert_eq!(listed, expected, "{text}");
-    }
-}
-
-#[test]
-#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
-fn no_code_is_listed_if_the_traced_replay_is_a_different_run() {
-    let binary = SampleBinaryCopy::create();
-    let env = [("LAB_SIM", "1"), ("TMPDIR", binary.dir().to_str().unwrap())];
-    let output = binary.run("panics_later_in_each_run", &env);
-    output.assert_failed_with(&["is missing"]);
-    assert!(!output.text.contains("code that ran"), "{}", output.text);
-}
-
-#[test]
-#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
-fn slow_traced_replay_does_not_turn_a_failure_into_a_pass() {
-    let output = simulate(&SampleBinaryCopy::create(), "fails_late_and_replays_slowly");
-    // Only the recorded run has a diagnosis, and only that run waits for the traced one.
-    output.assert_failed_with(&["Why: double vote"]);
-}
-
-#[test]
-#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn diagnosis_in_real_time_shows_no_call_sites() {
     let evidence = evidence_in(&run_sample("forgets_its_vote", &[]).text).join("\n");
     assert!(evidence.contains("RequestVote"), "{evidence}");
@@ -240,13 +189,7 @@ fn report_and_grader_get_the_rule_that_the_terminal_leaves_out() {
     let failure = harness::run_test(graded_run, &mut |_| {})
         .result
         .unwrap_err();
-    // A graded run is not replayed, so it cannot list the code that ran.
-    let (summary, list) = in_full.split_once("  code that ran").unwrap();
-    let (_, events) = list.split_once(")\n").unwrap();
-    // Its lines are narrower, too.
+    // A graded run's lines are narrower.
     let graded = diagnosis_in(&failure.to_string()).replace("\n       ", "");
-    assert_eq!(
-        graded,
-        (summary.to_string() + events).replace("\n       ", "")
-    );
+    assert_eq!(graded, in_full.replace("\n       ", ""));
 }

@@ -91,17 +91,6 @@ fn a_brief_failure_has_the_same_first_line_but_no_backtrace_or_diagnosis() {
     }
 }
 
-/// A traced replay would repeat the fork's command line, which is its parent's.
-#[test]
-#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
-fn a_failed_fork_does_not_start_its_parent_again() {
-    let temp_dir = tempfile::tempdir().unwrap();
-    let mut command = sample_command(&["compare-brief-failures", "panics_after_a_wakeup"]);
-    let output = capture_output(command.env("SAMPLE_STARTS", temp_dir.path()));
-    output.assert_passed_with(&["is missing"]);
-    assert_eq!(sorted_file_names(temp_dir.path()), ["first"]);
-}
-
 #[test]
 #[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
 fn a_simulation_has_few_kernel_threads() {

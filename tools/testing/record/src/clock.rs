@@ -1,6 +1,5 @@
 //! The clock that all timestamps in the recording come from.
 
-use crate::segments;
 use std::cell::Cell;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -35,12 +34,6 @@ pub fn elapsed() -> Duration {
 /// Virtual time does not advance while a thread computes, so many events happen at the same time.
 /// Strictly increasing timestamps preserve their order.
 pub(crate) fn unique_timestamp() -> Duration {
-    let at = next_timestamp();
-    segments::mark_timestamp(at);
-    at
-}
-
-fn next_timestamp() -> Duration {
     static PREVIOUS_NANOS: AtomicU64 = AtomicU64::new(0);
     let now = elapsed().as_nanos() as u64;
     let previous = PREVIOUS_NANOS.fetch_max(now, Ordering::Relaxed);

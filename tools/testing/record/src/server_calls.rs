@@ -2,7 +2,6 @@
 
 use crate::call_sites;
 use crate::clock::elapsed;
-use crate::segments;
 use std::cell::Cell;
 use std::time::Duration;
 
@@ -25,7 +24,6 @@ pub(crate) struct ServerCall {
 pub fn on_server<T>(server: usize, f: impl FnOnce() -> T) -> T {
     let outer = CURRENT_SERVER.replace(Some(server));
     let began_at = elapsed();
-    segments::mark_boundary();
     let result = f();
     CURRENT_SERVER.set(outer);
     // The call may have waited for the server's lock, whose release is not a send.

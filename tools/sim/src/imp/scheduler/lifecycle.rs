@@ -8,7 +8,7 @@ use crate::imp::inbox::Wakeup;
 use crate::imp::stacks::{Stack, StackError};
 use crate::imp::thread::{self, Thread, is_simulated};
 use crate::imp::thread_table::ThreadState;
-use crate::imp::{progress, segments, switcher};
+use crate::imp::{progress, switcher};
 use crate::options::{Hooks, Outcome};
 use crate::strategy::Strategy;
 use std::fs::File;
@@ -108,7 +108,6 @@ pub(crate) fn finish_spawn(
 ) {
     let decision = with_simulation(|sim| {
         sim.threads.get_mut(thread.id).kernel_thread = kernel_thread;
-        segments::with_recorder(|recorder| recorder.wake(me.id, thread.id));
         sim.maybe_preempt(me.id, SPAWN_PREEMPTION_ODDS)
     });
     apply_decision(me, decision);

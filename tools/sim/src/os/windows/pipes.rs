@@ -72,11 +72,6 @@ pub fn output_pipe() -> Result<(OwnedFd, OwnedFd)> {
     Ok((reader.into(), writer.into()))
 }
 
-/// Always fails, because only simulations read with a timeout.
-pub fn set_read_timeout(_socket: &Socket, _timeout: Duration) -> Result<()> {
-    Err(ErrorKind::Unsupported.into())
-}
-
 /// A pipe whose reads fail with [`ErrorKind::WouldBlock`] instead of blocking.
 #[derive(Debug)]
 pub struct NonblockingReader(File);

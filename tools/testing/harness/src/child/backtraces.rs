@@ -217,33 +217,6 @@ fn format_panic_frames(frames: &[sim::Frame], location: Option<SourceLine>, test
     text
 }
 
-/// Adds the callers that the backtrace of the panic in `message` lacks. The compiler may merge the
-/// code that raises several panics, and the backtrace then has no line for that function.
-///
-/// `last_line` has the frames of the last line that the thread ran, innermost first. They are used
-/// only if that is the line of the panic.
-pub(super) fn add_inlined_callers(message: &str, last_line: &[sim::Frame]) -> String {
-    let frames = lab_source_lines(last_line);
-    let mut lines: Vec<String> = message.lines().map(String::from).collect();
-    let shows = |line: &str, label: &str, frame: &SourceLine| {
-        let place = line.trim_start().strip_prefix(label);
-        place.and_then(|place| place.split(' ').next()) == Some(&frame.file_and_line())
-    };
-    if let Some((innermost, callers)) = frames.split_first()
-        && let Some(position) = lines.iter().position(|line| shows(line, "at ", innermost))
-    {
-        let is_missing =
-            |caller: &&SourceLine| !lines.iter().any(|line| shows(line, "called from ", caller));
-        let missing: Vec<String> = callers
-            .iter()
-            .take_while(is_missing)
-            .map(|caller| format!("  called from {}", caller.describe()))
-            .collect();
-        lines.splice(position + 1..position + 1, missing);
-    }
-    lines.join("\n")
-}
-
 fn lab_source_lines(frames: &[sim::Frame]) -> Vec<SourceLine> {
     frames.iter().filter_map(SourceLine::from_frame).collect()
 }
@@ -276,20 +249,6 @@ mod tests {
     fn panic_backtrace_has_every_line_of_the_solution() {
         let frames = [7, 8, 8, 9].map(|line| frame("raft/src/raft.rs", line, "get"));
         assert_eq!(format_panic_frames(&frames, None, "").lines().count(), 3);
-    }
-
-    #[test]
-    fn last_traced_line_completes_the_backtrace_only_of_its_own_panic() {
-        let frames = [39, 130].map(|line| frame("raft/src/a.rs", line, "push"));
-        let completed = "bad index\n  at raft/src/a.rs:39\n  called from raft/src/a.rs:130 in push";
-        let other = "bad index\n  at raft/src/a.rs:390";
-        for (message, expected) in [
-            ("bad index\n  at raft/src/a.rs:39", completed),
-            (completed, completed),
-            (other, other),
-        ] {
-            assert_eq!(add_inlined_callers(message, &frames), expected);
-        }
     }
 
     #[test]

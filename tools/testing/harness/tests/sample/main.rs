@@ -4,7 +4,6 @@
 //! Each sample runs in its own process, so its threads can share state through statics.
 
 mod endless_analysis;
-mod executed_code;
 mod final_checks;
 mod final_passes;
 mod lock_cycles;
@@ -15,7 +14,6 @@ mod slow;
 
 use crossbeam_channel::{Sender, bounded};
 use endless_analysis::*;
-use executed_code::*;
 use final_checks::*;
 use final_passes::*;
 use harness::record::{self, Counterexample, OpKind};
@@ -34,7 +32,6 @@ use std::fmt;
 use std::fs::File;
 use std::io::Write;
 use std::os::fd::AsFd;
-use std::path::PathBuf;
 use std::process::{Command, ExitCode, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Barrier};
@@ -57,16 +54,12 @@ const LONG_WAIT: Duration = Duration::from_secs(600);
 /// usual limit, which a test that does not hang will not reach even on an overloaded machine.
 const TIME_LIMIT_ENV_VAR: &str = "SAMPLE_LIMIT";
 
-/// The environment variable that names a folder in which `compare-brief-failures` creates a file
-/// for its first start, and another for its second.
-const STARTS_ENV_VAR: &str = "SAMPLE_STARTS";
-
 /// Like `harness::tests!`, but wraps each function so that the test passes if the function returns.
 macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 102] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 99] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -86,7 +79,6 @@ const SAMPLE_TESTS: [harness::Test; 102] = sample_tests! {
     blocks_get_state blocks_a_clerk survives_a_lock_cycle
     loops_through_a_channel loops_and_fills_memory stays_busy_with_progress analyzes_slowly
     keeps_idle_workers calls_a_locked_server_between_entries panics_in_a_call_to_a_server
-    panics_after_a_wakeup panics_later_in_each_run fails_late_and_replays_slowly
     partner_waits partner_signals panics_in_a_slow_kill never_checks_its_rule warns_with_some_seeds
     has_two_groups has_a_named_server has_an_undeclared_server
     prints_megabytes
@@ -141,12 +133,6 @@ fn print_forked_and_fresh_runs() {
 /// Simulates a test in two forks of this process, first with brief failures and then with full
 /// ones. Prints one line with the result of each.
 fn print_brief_and_full_failures(test: &str) {
-    if let Some(folder) = std::env::var_os(STARTS_ENV_VAR).map(PathBuf::from)
-        && File::create_new(folder.join("first")).is_err()
-    {
-        let _ = File::create(folder.join("second"));
-        return;
-    }
     harness::prepare_to_fork();
     for is_brief in [true, false] {
         harness::set_brief_failures(is_brief);

@@ -7,10 +7,6 @@ assert(textOf("#message").includes("Why: stale read"), "the diagnosis");
 assert(/^✗ Server \d .* value: "a"/.test(textOf("#cluster-caption")), "the caption has the reply");
 assert(!/stale read/i.test(textOf("#cluster-caption")), "the caption repeats no diagnosis");
 
-const files = Array.from(textOf("#message").matchAll(/ \((\w+)\.rs:\d+\)/g), (match) => match[1]);
-const isStudentFile = (name) => ["raft", "server", "client", "common"].includes(name);
-assert(files.length > 0 && files.every(isStudentFile), `only the student's code, not ${files}`);
-
 assertEqual(selectAll("#step-list li").map(isOnScreen), Array(5).fill(true), "visible steps:");
 assertEqual(selectAll("#event-history [aria-current]").map(isOnScreen), [true], "current event:");
 const events = document.querySelector("#event-list");
