@@ -3,7 +3,8 @@
 //! The student's data structures are never inspected. The logs are inferred from the recorded RPCs
 //! and from the commands that servers started and applied:
 //!
-//! - A leader has the entries that `start` accepted, and the entries that it sends.
+//! - A leader has the entries that `start` accepted, and the entries that it sends. The result of
+//!   a service's call is not recorded, but the RPC that later carries the command shows it.
 //! - A follower that accepts AppendEntries has changed its log as Figure 2 prescribes.
 //! - A follower that rejects AppendEntries of its own term lacks the entry at `prevLogIndex`.
 //! - A snapshot covers the committed entries that are missing from the state persisted with it.
@@ -23,6 +24,8 @@ use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::server_events::{ServerEvent, ServerEventKind};
+use crate::explain::command_log::LogEntry;
+use crate::explain::service_analysis::ServiceAnalysis;
 use entry_table::{EntryId, EntryTable};
 pub(crate) use progress::ProgressChange;
 use progress::ProgressTracker;
@@ -85,10 +88,15 @@ pub(crate) fn replay_logs<'a>(
     analysis: &'a Analysis<'_>,
     commands: &EncodedCommands,
 ) -> ReplayedLogs<'a> {
-    let mut replay = replay_events(analysis, commands, Losses::new());
+    let service = ServiceAnalysis::new(analysis);
+    let mut started = Vec::new();
+    if !are_starts_recorded(&analysis.servers) {
+        started.extend(service.command_log().entries.iter().flatten().copied());
+    }
+    let mut replay = replay_events(analysis, commands, &started, Losses::new());
     if !replay.losses.is_empty() {
         // A loss shows only some time after the restart, so replay again with that knowledge.
-        replay = replay_events(analysis, commands, replay.losses);
+        replay = replay_events(analysis, commands, &started, replay.losses);
     }
 
     let mut warnings: Vec<String> = analysis.gaps.iter().map(ToString::to_string).collect();
@@ -106,13 +114,20 @@ pub(crate) fn replay_logs<'a>(
     }
 }
 
+/// Whether the test recorded the results of its own calls of `start`.
+fn are_starts_recorded(cluster: &ClusterEvents) -> bool {
+    cluster.marks.iter().any(|event| !event.is_applied())
+}
+
 /// The first entry that a server lacked after a restart, keyed by the server and the number of
 /// times that it had been started.
 type Losses = HashMap<(usize, usize), u64>;
 
+/// `started` has the entries of the service's calls of `start`, in chronological order.
 fn replay_events<'a>(
     analysis: &'a Analysis<'_>,
     commands: &EncodedCommands,
+    started: &[LogEntry<'_>],
     losses: Losses,
 ) -> LogReplay<'a> {
     let cluster = &analysis.servers;
@@ -123,7 +138,7 @@ fn replay_events<'a>(
         progress: ProgressTracker::default(),
         losses,
         indexes_are_usable: analysis.indexes_match_tests(),
-        starts_are_recorded: cluster.marks.iter().any(|event| !event.is_applied()),
+        starts_are_recorded: are_starts_recorded(cluster),
         changes: Vec::new(),
         has_unclear_snapshots: !analysis.covers(Source::Snapshots, TEST_START),
     };
@@ -132,17 +147,25 @@ fn replay_events<'a>(
     let mut saves = saves
         .filter(|save| !is_from_leader(save, &snapshot_rpcs))
         .peekable();
-    for event in analysis.server_events() {
-        while let Some(save) = saves.next_if(|save| save.at < event.at) {
+    let mut started = started.iter().peekable();
+    // Applies the snapshots and the calls of `start` that came before a time.
+    let mut catch_up = |replay: &mut LogReplay<'a>, until: Duration| loop {
+        let next_save = saves.peek().map_or(until, |save| save.at.min(until));
+        if let Some(entry) = started.next_if(|entry| entry.call.at < next_save) {
+            replay.apply_service_start(entry);
+        } else if let Some(save) = saves.next_if(|save| save.at < until) {
             replay.apply_snapshot_save(save, cluster, commands);
+        } else {
+            break;
         }
+    };
+    for event in analysis.server_events() {
+        catch_up(&mut replay, event.at);
         replay.change_log(event.at, event.server, |replay, log| {
             replay.apply_event(log, event);
         });
     }
-    for save in saves {
-        replay.apply_snapshot_save(save, cluster, commands);
-    }
+    catch_up(&mut replay, Duration::MAX);
     replay
 }
 
@@ -193,6 +216,16 @@ impl<'a> LogReplay<'a> {
             });
         }
         self.logs[server] = log;
+    }
+
+    /// Updates a leader's log for a call of `start` by its service.
+    fn apply_service_start(&mut self, entry: &LogEntry<'_>) {
+        let Some(term) = entry.term.filter(|_| self.indexes_are_usable) else {
+            return;
+        };
+        self.change_log(entry.call.at, entry.call.server, |replay, log| {
+            log.on_service_start(entry.index, term, &mut replay.entry_table);
+        });
     }
 
     /// Updates a server's log for a snapshot that the server took by itself.
@@ -342,6 +375,22 @@ mod tests {
         assert_eq!(last.at_micros, 31_000);
         assert_eq!(last.kept_entries, 1);
         assert_eq!(last.new_entries.len(), 1);
+    }
+
+    #[test]
+    fn leader_has_the_entry_of_its_service_before_it_sends_it() {
+        let change_at_start = |later_steps: &str| {
+            let script =
+                format!("5 state 0 1 leader; 10 0>1 append 1 0/0 [1:a] yes; {later_steps}");
+            let mut recording = recording_from_script(&script);
+            let at = Duration::from_millis(20);
+            recording.servers.record_start_call(at, 0, None, b"b");
+            let mut changes = replay_changes(&recording).into_iter();
+            let change = changes.find(|change| change.at_micros == 20_000).unwrap();
+            (change.new_entries.len(), change.summary.may_have_more)
+        };
+        assert_eq!(change_at_start("90 0>1 append 1 1/1 [1:b] yes"), (1, false));
+        assert_eq!(change_at_start("90 test fails"), (0, true));
     }
 
     /// Replays a leader that has committed two of three commands, and then saves a snapshot.

@@ -251,6 +251,22 @@ impl ServerLog {
         }
     }
 
+    /// Records that the service called `start`. `index` is where a later request shows the command.
+    /// If none does, the log may or may not have grown.
+    pub(super) fn on_service_start(
+        &mut self,
+        index: Option<u64>,
+        term: u64,
+        table: &mut EntryTable<'_>,
+    ) {
+        match index {
+            // The call may have begun before its server became the leader, so it replaces nothing.
+            Some(index) if self.entry_at(index) != UNKNOWN_ENTRY => {}
+            Some(index) => self.set_entry(index, table.find_or_insert(index, Some(term), "")),
+            None => self.unknown_through = self.max_possible_index() + 1,
+        }
+    }
+
     /// Records that the leader has the entries that its request mentions, and returns the entries
     /// that the request carries.
     pub(super) fn on_request_sent<'a>(
