@@ -80,6 +80,7 @@ fn build_and_serve(arguments: Arguments) -> Result<()> {
     let run = RunParameters {
         seed: arguments.seed.unwrap_or_else(harness::random_seed),
         steps,
+        ..RunParameters::default()
     };
     let url = format!("http://127.0.0.1:{port}/{secret}/{}", run.to_url_query());
     announce_url(&url, port);
@@ -96,7 +97,9 @@ fn initial_steps(arguments: &Arguments) -> Result<Steps> {
         parts.push(scenario.steps.to_string());
     }
     parts.push(arguments.steps.clone());
-    Ok(parts.join(";").parse()?)
+    let steps: Steps = parts.join(";").parse()?;
+    steps.check_count()?;
+    Ok(steps)
 }
 
 fn create_session(arguments: &Arguments) -> Result<Session> {

@@ -119,6 +119,7 @@ fn parse_run(query: &str) -> Result<RunParameters> {
             .parse()
             .with_context(|| format!("invalid seed {seed:?}: expected a non-negative integer"))?,
         steps: query_value(query, "steps").parse()?,
+        page_steps: query_value(query, "page-steps").parse()?,
     })
 }
 

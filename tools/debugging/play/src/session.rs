@@ -2,7 +2,7 @@
 
 use crate::rebuilder::{BuildTarget, Rebuilder};
 use anyhow::{Result, bail};
-use cluster::Steps;
+use cluster::{InvalidStep, Steps};
 use harness::record::VoteLayout;
 use harness::{FailureKind, LeakPolicy, SimulatedRun, TestRun, TrustLevel};
 use hunt::{Scenario, Trial};
@@ -37,15 +37,23 @@ const CONTROLS_SCRIPT: &str = concat!(
     "})();\n",
 );
 
-/// The inputs that determine a run. They are stored in the page's URL.
-#[derive(Clone, Debug, PartialEq)]
+/// The inputs that determine a run.
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct RunParameters {
     pub seed: u64,
+    /// The user's steps.
     pub steps: Steps,
+    /// The steps that the page adds by itself, to extend the run or to ask the service. They are
+    /// not listed, and do not count toward the limit on steps.
+    pub page_steps: Steps,
 }
 
 impl RunParameters {
-    /// Encodes the parameters as a URL query, including the `?`.
+    fn all_steps(&self) -> Steps {
+        self.steps.merge(&self.page_steps)
+    }
+
+    /// Encodes the seed and the user's steps as the query of the page's URL, including the `?`.
     pub fn to_url_query(&self) -> String {
         // Spaces and `|` are the only characters in valid steps that need encoding.
         let steps = self
@@ -102,6 +110,25 @@ pub enum SessionMode {
     },
 }
 
+impl SessionMode {
+    /// Checks what can be known about the steps without running them.
+    fn check_steps(&self, run: &RunParameters) -> Result<(), InvalidStep> {
+        run.steps.check_count()?;
+        let steps = run.all_steps();
+        match (self, steps.as_slice().last()) {
+            (SessionMode::IdleCluster, Some(last)) if last.at > MAX_IDLE_STEP_TIME => {
+                let reason = format!("the latest time is {} s", MAX_IDLE_STEP_TIME.as_secs());
+                Err(last.to_error(&reason))
+            }
+            (SessionMode::HuntTrial { scenario, .. }, _) => {
+                steps.check_server_numbers(scenario.servers)
+            }
+            // The other runs check the steps once they know their number of servers.
+            _ => Ok(()),
+        }
+    }
+}
+
 impl Session {
     /// Creates a session that simulates `test`, and chooses the binary that has it.
     pub fn new(lab_package: &'static str, test: &str, mode: SessionMode) -> Result<Session> {
@@ -147,11 +174,8 @@ impl Session {
 
     /// Simulates a run, and returns the HTML of its report with the controls added.
     pub fn render_page(&self, run: &RunParameters) -> Result<String> {
-        if let (SessionMode::IdleCluster, Some(last)) = (&self.mode, run.steps.as_slice().last())
-            && last.at > MAX_IDLE_STEP_TIME
-        {
-            let reason = format!("the latest time is {} s", MAX_IDLE_STEP_TIME.as_secs());
-            bail!(RejectedStep(last.to_error(&reason).to_string()));
+        if let Err(error) = self.mode.check_steps(run) {
+            bail!(RejectedStep(error.to_string()));
         }
         let source_stamp = self.binary.source_stamp();
         let folder = tempfile::tempdir()?;
@@ -177,6 +201,7 @@ impl Session {
             let run = RunParameters {
                 seed: 1,
                 steps: self.steps_with_elections().parse()?,
+                ..RunParameters::default()
             };
             // Unfinished code may fail this run, and its votes are then read without it.
             let _ = self.simulate(&run, folder.path());
@@ -244,7 +269,7 @@ impl Session {
 
     fn simulation_settings(&self, run: &RunParameters) -> Result<SimulatedRun> {
         let seed = run.seed;
-        let steps = run.steps.clone();
+        let steps = run.all_steps();
         Ok(match &self.mode {
             SessionMode::HuntTrial {
                 lab_argument,
@@ -304,4 +329,26 @@ impl Session {
 fn find_html_file(folder: &Path) -> Result<Option<PathBuf>> {
     let mut paths = fs::read_dir(folder)?.flatten().map(|entry| entry.path());
     Ok(paths.find(|path| path.extension() == Some("html".as_ref())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn step_must_fit_the_servers_of_a_scenario() {
+        let mode = SessionMode::HuntTrial {
+            lab_argument: "LAB=2".to_string(),
+            scenario: "3 servers".parse().unwrap(),
+        };
+        let check = |steps: &str| {
+            mode.check_steps(&RunParameters {
+                steps: steps.parse().unwrap(),
+                ..RunParameters::default()
+            })
+        };
+        assert_eq!(check("1 crash 2"), Ok(()));
+        let error = check("1 crash 3").unwrap_err().to_string();
+        assert!(error.ends_with("the servers are 0 to 2"), "{error}");
+    }
 }

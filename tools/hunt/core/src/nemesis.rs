@@ -15,6 +15,7 @@ use crate::fault::{Fault, FaultTiming};
 use crate::holds;
 use crate::random::{percent, random_micros, random_millis};
 use cluster::Action;
+use harness::record;
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use std::ops::Range;
@@ -79,6 +80,7 @@ impl Nemesis<'_> {
         let steps = scenario.steps.scheduled();
         for step in steps.take_while(|step| step.at < scenario.duration()) {
             sleep(step.at.saturating_sub(harness::elapsed()));
+            record::step_began(&step.act);
             if !self.cluster.perform(&step.act) {
                 let error = step.to_unsupported_error().to_string();
                 harness::fail_with(harness::Failure::new(

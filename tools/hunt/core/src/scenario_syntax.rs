@@ -89,6 +89,7 @@ impl FromStr for Scenario {
             steps: steps.parse().map_err(invalid_steps)?,
             ..Scenario::default()
         };
+        scenario.steps.check_count().map_err(invalid_steps)?;
         for setting in split_list(settings) {
             scenario.apply_setting(setting)?;
         }

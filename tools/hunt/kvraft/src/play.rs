@@ -4,16 +4,18 @@
 
 #[path = "../../../../kvraft/tests/support/clerk.rs"]
 mod clerk;
+#[path = "../../../../kvraft/tests/support/scripted_clients.rs"]
+mod scripted_clients;
 #[path = "../../../../kvraft/tests/support/servers.rs"]
 mod servers;
 
-use cluster::{Action, Verb};
-use crossbeam_channel::{Sender, unbounded};
+use crossbeam_channel::Receiver;
 use history::History;
 use hunt::{CheckedCluster, TrialRun};
 use kvraft::make_clerk;
-use linearizability::{KvInput, KvOp};
+use linearizability::KvInput;
 use parking_lot::Mutex;
+use scripted_clients::ScriptedClients;
 use servers::KvServers;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -33,50 +35,31 @@ fn play(maxraftstate: Option<usize>) {
     // A playback has no scenario from which the recording could learn this.
     harness::record::with_cluster_events(|events| events.has_snapshots = maxraftstate.is_some());
     let history = Arc::new(History::new());
-    // Each client's queue of operations.
-    let clients: Mutex<Vec<Sender<KvInput>>> = Mutex::default();
+    let clients: Mutex<ScriptedClients> = Mutex::default();
     harness::set_step_handler(run.cluster.n, {
         let cluster = Arc::downgrade(&run.cluster);
         move |action| {
             let Some(cluster) = cluster.upgrade() else {
                 return true;
             };
-            let clients = &mut *clients.lock();
-            if let Action::Operate(client, ..) | Action::CutClient(client, _) = action {
-                // Start any missing clients in order, so that their numbers match the cluster's.
-                for number in clients.len()..=*client {
-                    clients.push(start_client(number, &cluster, &history));
-                }
-            }
-            let Action::Operate(client, verb, key, value) = action else {
-                return cluster.perform(action);
-            };
-            let op = match verb {
-                Verb::Put => KvOp::Put,
-                Verb::Append => KvOp::Append,
-                Verb::Get => KvOp::Get,
-            };
-            // An error only means that the run is over and the client has exited.
-            let _ = clients[*client].send(KvInput {
-                op,
-                key: key.clone(),
-                value: value.clone(),
-            });
-            true
+            let start = |number, inputs| start_client(number, inputs, &cluster, &history);
+            // This cluster has no other clients, so the action has the right number.
+            let cut = |_, _: &[usize]| _ = cluster.perform(action);
+            clients.lock().perform(action, start, cut) || cluster.perform(action)
         }
     });
     while run.tick_playback() {}
     run.finish();
 }
 
-/// Starts a client thread, and returns the channel from which it takes operations. The client runs
-/// them one at a time, and checks the history for linearizability after each.
+/// Starts a client thread, and returns the cluster's number for it. The client runs its `inputs`,
+/// and checks the history for linearizability after each.
 fn start_client(
     number: usize,
+    inputs: Receiver<KvInput>,
     cluster: &CheckedCluster,
     history: &Arc<History>,
-) -> Sender<KvInput> {
-    let (sender, inputs) = unbounded::<KvInput>();
+) -> usize {
     let (cluster_number, ends) = cluster.make_client();
     cluster.set_client_links(cluster_number, 0..cluster.n, true);
     let mut clerk = make_clerk(ends);
@@ -90,5 +73,5 @@ fn start_client(
             history.assert_linearizable("");
         }
     });
-    sender
+    cluster_number
 }

@@ -22,6 +22,11 @@ impl WatchedStep {
     fn names_message(&self) -> bool {
         self.step.target.is_some()
     }
+
+    /// Whether the step has an effect only if a thread performs it.
+    fn needs_turn(&self) -> bool {
+        !self.names_message() && self.step.act != Action::Wait
+    }
 }
 
 /// A step that missed.
@@ -50,7 +55,7 @@ pub fn watch_steps(step_lists: &[&Steps]) {
     });
 }
 
-/// Records that an action is about to be performed, in case it is one of the steps.
+/// Records that the step with this action is about to be performed.
 pub fn step_began(action: &Action) {
     with_watched_steps(|watched| {
         let is_due = |watched: &&mut WatchedStep| {
@@ -65,29 +70,35 @@ pub fn step_began(action: &Action) {
     });
 }
 
-/// Compares the role of each server that a step hit with its role in the saved run. A step that has
-/// no saved leaders gets those of this run. `leaders_at` returns the leaders at a given time.
+/// Compares the role of each server that a step hit with its role in the saved run. A step that hit
+/// servers and has no saved leaders gets those of this run. Any other step that names its leaders
+/// must find exactly those. `leaders_at` returns the leaders at a given time.
 ///
 /// Call this once the run has ended, outside the simulation.
 pub fn check_step_roles(leaders_at: &dyn Fn(Duration) -> Vec<usize>) {
     with_watched_steps(|watched| {
         for watched in watched {
-            let Some(began) = watched.began else {
-                continue;
+            let began = match watched.began {
+                Some(began) => began,
+                None if watched.needs_turn() => continue,
+                None => watched.step.at,
             };
-            let servers = watched.step.act.referenced_servers();
-            // An election has the same result, whichever role its server had before.
-            if servers.is_empty() || matches!(watched.step.act, Action::Elect(_)) {
-                continue;
-            }
-            let leaders = leaders_at(began);
+            let hit_servers = match watched.step.act {
+                // These steps miss by themselves if they find the wrong role or message.
+                Action::Elect(_) | Action::Start(..) => Vec::new(),
+                _ if watched.names_message() => Vec::new(),
+                _ => watched.step.act.referenced_servers(),
+            };
             let Some(saved) = &watched.step.leaders else {
-                watched.step.leaders = Some(leaders);
+                watched.step.leaders = (!hit_servers.is_empty()).then(|| leaders_at(began));
                 continue;
             };
+            let leaders = leaders_at(began);
             let has_other_role = |server| saved.contains(server) != leaders.contains(server);
-            if servers.iter().any(has_other_role) {
+            if hit_servers.iter().any(has_other_role) {
                 watched.miss = Some("a server's role has changed since the run was saved");
+            } else if hit_servers.is_empty() && saved.iter().chain(&leaders).any(has_other_role) {
+                watched.miss = Some("the leaders were not those that it names");
             }
         }
     });
@@ -148,11 +159,11 @@ pub fn named_step_took_effect(step: &Step) {
 pub fn missed_steps(end: Duration) -> Vec<MissedStep> {
     let to_missed = |watched: &WatchedStep| {
         let is_too_late =
-            watched.step.at > end && !watched.names_message() && watched.step.act != Action::Wait;
+            watched.needs_turn() && (watched.step.at > end || watched.began.is_none());
         Some(MissedStep {
             reason: watched
                 .miss
-                .or(is_too_late.then_some("the run had ended"))?,
+                .or(is_too_late.then_some("the run took no more steps"))?,
             step: watched.step.to_string(),
         })
     };

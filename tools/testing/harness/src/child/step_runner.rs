@@ -66,6 +66,7 @@ fn run_steps() {
     for step in timed_steps() {
         std::thread::sleep(step.at.saturating_sub(record::elapsed()));
         let handler = wait_for_step_handler();
+        record::step_began(&step.act);
         if !handler(&step.act) {
             reject_step(&step.to_unsupported_error());
         }
