@@ -38,7 +38,7 @@ function openMenu({ detail: { server, message, button } }) {
     top = (message ? bounds.top - 10 : window.innerHeight) - menu.offsetHeight;
   menu.style.left = `${Math.max(0, left)}px`;
   menu.style.top = `${Math.max(0, top)}px`;
-  if (button.matches(":focus:not(:hover)")) menu.querySelector("button")?.focus();
+  if (report.isKeyboardInUse()) menu.querySelector("button")?.focus();
 }
 
 function closeMenu() {
@@ -47,7 +47,28 @@ function closeMenu() {
   cluster.holdClock("menu", false);
 }
 
+// The arrow keys and Tab move through the menu, and Enter and the space bar choose from it. Any
+// other key closes the menu and has its usual effect, and so does Tab at the menu's ends.
+function handleMenuKeyDown(event) {
+  if (byId("action-menu").hidden || ["Shift", "Control", "Alt", "Meta"].includes(event.key)) return;
+  const items = [...byId("action-menu").querySelectorAll("button")];
+  const position = items.indexOf(document.activeElement);
+  const next = {
+    ArrowDown: items[(position + 1) % items.length],
+    ArrowUp: items[position - 1] ?? items[items.length - 1],
+    Tab: items[position + (event.shiftKey ? -1 : 1)],
+  }[event.key];
+  if (next) {
+    next.focus();
+    event.preventDefault();
+    event.stopPropagation();
+  } else if (position < 0 || !["Enter", " "].includes(event.key)) {
+    closeMenu();
+  }
+}
+
 function installActionMenu() {
+  window.addEventListener("keydown", handleMenuKeyDown, { capture: true });
   byId("cluster").addEventListener("picked", openMenu);
   byId("timeline").addEventListener("picked", openMenu);
   byId("cluster").addEventListener("moved", () => {

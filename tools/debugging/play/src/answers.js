@@ -3,7 +3,7 @@
 "use strict";
 
 /* global run, report, byId, stepTime, cursorTime, fetchRun, showVerdict, MICROS_PER_SECOND */
-/* exported requestAnswers, failedAnswers */
+/* exported requestAnswers, failedAnswers, hasUnknownAnswers */
 
 // A replay starts this long after the cursor has moved, so that a series of moves needs only one.
 const ANSWER_DELAY_MILLIS = 300;
@@ -14,6 +14,7 @@ const FINAL_ANSWER_DELAY_MICROS = 1500000;
 /**
  * @typedef {object} Answers
  * @property {string} text
+ * @property {boolean} [isUnknown] Whether the replay could not run.
  * @property {string} [verdict] What went wrong in the replay, if anything did.
  * @property {string[]} [remarks] The remarks of a replay that went wrong, with its commands.
  */
@@ -31,16 +32,22 @@ const identifyRun = () => JSON.stringify([run.seed, run.steps, run.build]);
 const operationsIn = (steps) =>
   steps.map((step) => step.split(" ")).filter(([, verb]) => /^(put|append|get)$/.test(verb));
 
-// Returns the answers of the first replay that failed, or undefined if none did.
-const failedAnswers = () =>
-  [...answersByTime.values()].find(({ verdict }) => verdict && answeredRun === identifyRun());
+const currentAnswers = () => (answeredRun === identifyRun() ? [...answersByTime.values()] : []);
 
-// Returns the number of a client that no step uses, and so none has disconnected.
+// Returns the answers of the first replay that failed, or undefined if none did.
+const failedAnswers = () => currentAnswers().find(({ verdict }) => verdict);
+
+const hasUnknownAnswers = () => currentAnswers().some(({ isUnknown }) => isUnknown);
+
+// Returns the lowest number of a client that no step uses, and so none has disconnected.
 /** @param {string[]} steps */
 function unusedClient(steps) {
   const clientIn = (/** @type {string} */ step) =>
     Number(step.match(/^\S+ (?:put|append|get|\w+ client) (\d+)/)?.[1] ?? -1);
-  return 1 + Math.max(...steps.map(clientIn));
+  const used = new Set(steps.map(clientIn));
+  let client = 0;
+  while (used.has(client)) client++;
+  return client;
 }
 
 // Replays the steps up to `time`, and then lets a new client read every key that they use.
@@ -54,7 +61,7 @@ async function askService(time) {
   const seconds = Math.min(time / MICROS_PER_SECOND, run.maxStepSeconds);
   const expected = report.cluster.expectedValues(time);
   const gets = keys.map((key) => `${seconds} get ${client} ${key}`);
-  const { source } = await fetchRun({ seed: run.seed, steps: [...steps, ...gets] }, time);
+  const { source } = await fetchRun({ seed: run.seed, steps }, time, gets);
   const data = /** @type {HTMLElement} */ (source.getElementById("data"));
   /**
    * @type {{ lanes: any[], findings: { refused: number[] }[], failed: boolean, remarks: string[] }}
@@ -106,7 +113,6 @@ function requestAnswers() {
   const current = answersByTime.get(Math.ceil(cursorTime()));
   const shown = current?.verdict ? current : (failedAnswers() ?? current);
   line.textContent = shown?.text ?? "Your service has not been asked at this moment yet.";
-  line.title = line.textContent;
   line.classList.toggle("error", Boolean(shown?.verdict));
   if (isAskingService || nextAnswerTime() === undefined) return;
   isAskingService = true;
@@ -117,8 +123,10 @@ async function fetchMissingAnswers() {
   const askedRun = identifyRun();
   const time = nextAnswerTime();
   if (time !== undefined) {
-    const unknown = { text: "The values are unknown, because the replay could not run." };
-    const answers = await askService(time).catch(() => unknown);
+    const answers = await askService(time).catch((error) => ({
+      text: `The values are unknown, because the replay could not run: ${error.message}`,
+      isUnknown: true,
+    }));
     if (askedRun === answeredRun) answersByTime.set(time, answers);
   }
   isAskingService = false;

@@ -62,6 +62,18 @@ function isStopAsDescribed(stop) {
   );
 }
 
+// Returns what it takes to come back to the run on the screen.
+function describeRun() {
+  const { seed, steps, savedSteps } = run;
+  return { target: { seed, steps, savedSteps }, time: cursorTime() };
+}
+
+// Returns to the run from before the exercise. There is none if a link led to the exercise.
+function leaveExercise() {
+  const { target, time } = run.runBefore ?? { target: { seed: run.seed, steps: [] }, time: 0 };
+  showRun({ ...target, exercise: 0, stop: 0 }, { time, isNewEntry: true });
+}
+
 // Shows a stop of the exercise with this number, in the run that the exercise prescribes.
 async function goToStop(number, position) {
   const exercise = exercises[number - 1];
@@ -73,7 +85,8 @@ async function goToStop(number, position) {
   } else {
     const steps = stepsForStop(exercise, position);
     const target = { seed: String(exercise.seed), steps, exercise: number, stop: position };
-    if (!(await changeRun(target, time))) return;
+    const runBefore = currentExercise() ? run.runBefore : describeRun();
+    if (!(await changeRun({ ...target, runBefore }, time))) return;
   }
   if (!cluster.isOpen()) cluster.open();
   cluster.selectServer(null);
@@ -123,8 +136,7 @@ function installExercises() {
     menu.append(option);
   });
   menu.addEventListener("change", () => {
-    menu.blur();
-    if (menu.value === "0") changeRun({ steps: [], exercise: 0, stop: 0 }, 0);
+    if (menu.value === "0") leaveExercise();
     else goToStop(Number(menu.value), 0);
   });
   const moves = { "previous-stop": -1, "next-stop": 1, "return-to-exercise": 0 };

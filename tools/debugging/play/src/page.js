@@ -36,6 +36,9 @@ function showVerdict() {
   } else if (missedCount > 0) {
     verdict = `inconclusive: ${missedCount} ${missedCount === 1 ? "step" : "steps"} missed`;
     byId("result").className = "inconclusive";
+  } else if (hasUnknownAnswers()) {
+    verdict = "inconclusive: your service could not be asked";
+    byId("result").className = "inconclusive";
   }
   byId("result").textContent = verdict;
   document.body.classList.toggle("passed", verdict === "no violation");
@@ -113,19 +116,7 @@ function handleKeyDown(event) {
   if (event.repeat) return;
   const runCommand = /^\d$/.test(event.key) ? chooseServerByKey : PLAY_KEYS[event.key];
   if (!runCommand) return;
-  closeMenu();
   runCommand(event.key);
-}
-
-// Saves the view, so that reloading the page returns to the same moment.
-function saveView() {
-  const view = {
-    time: cursorTime(),
-    server: cluster.selectedServer(),
-    isClusterOpen: cluster.isOpen(),
-    speed: byId("cluster-speed").value,
-  };
-  sessionStorage.setItem(location.search, JSON.stringify(view));
 }
 
 // Returns a time shortly after the first leader was elected, or 0 if there was none.
@@ -134,19 +125,21 @@ function openingTime() {
   return Math.min(...leaderBands().map((band) => band.t)) + OPENING_DELAY_MICROS;
 }
 
-function restoreView() {
+async function showInitialView() {
   if (serverLanes().length === 0) return;
-  const view = JSON.parse(sessionStorage.getItem(location.search));
-  // The report of a failed run has already opened the cluster view at the failure.
-  if (!view && cluster.isOpen()) return;
-  const time = view?.time ?? report.selectedItem()?.t ?? openingTime();
-  cluster.open(time);
-  if (!view) return;
-  byId("cluster-speed").value = view.speed;
-  if (serverLanes()[view.server]) cluster.selectServer(view.server);
-  if (!view.isClusterOpen) cluster.close();
-  moveCursorTo(time);
-  if (time > report.data.end && isOpenEnded()) showRun(run, { time });
+  const { savedView } = report;
+  if (!savedView) {
+    // The report of a failed run has already opened the cluster view at the failure.
+    if (!cluster.isOpen()) cluster.open(report.selectedItem()?.t ?? openingTime());
+    return;
+  }
+  moveCursorTo(savedView.time);
+  // The saved view may belong to a longer version of this run.
+  const latestTime = Math.max(savedView.time, ...(savedView.range ?? []));
+  if (latestTime <= report.data.end || !isOpenEnded()) return;
+  if (!(await showRun(run, { time: latestTime }))) return;
+  report.restoreView(savedView);
+  moveCursorTo(savedView.time);
 }
 
 function installEventListeners() {
@@ -165,7 +158,6 @@ function installEventListeners() {
     byId(id).addEventListener("click", handleClick);
   report.listenForShortcuts(handleKeyDown);
   window.addEventListener("popstate", handleHistoryChange);
-  window.addEventListener("pagehide", saveView);
   // The user may be returning from the editor, with the compiler's errors corrected.
   window.addEventListener("focus", retryFailedRequest);
   timeline.addEventListener("drawn", updateControls);
@@ -178,7 +170,7 @@ installClientControls();
 installActionMenu();
 installStepBar();
 installExercises();
-restoreView();
+showInitialView();
 installEventListeners();
 showControlsForRun();
 // The controls changed the layout, so have the report fit its log table and its events again.

@@ -4,6 +4,8 @@
 // change adds an entry to the browser's history, so undoing it is going back. Once a run has been
 // simulated, `savedSteps` replaces `steps` in the URL. It adds the leaders that each step found.
 //
+// During an exercise, a target also has the `runBefore` it, which only the history holds.
+//
 // Times are microseconds, except in the text of a step, where they are seconds.
 "use strict";
 
@@ -52,17 +54,20 @@ function targetInUrl() {
     steps: (query.get("steps") ?? "").split(";").filter(Boolean),
     exercise: Number(query.get("exercise")),
     stop: Number(query.get("stop")),
+    runBefore: history.state?.runBefore,
   };
 }
 
-// Encodes a target in the same way as `to_url_query` in session.rs.
-function toUrlQuery({ seed, steps, savedSteps = steps, exercise, stop }) {
-  const encodedSteps = savedSteps
+const encodeSteps = (steps) =>
+  steps
     .join(";")
     .replace(/[^\w.;: -]/gu, encodeURIComponent)
     .replace(/ /g, "+");
+
+// Encodes a target in the same way as `to_url_query` in session.rs.
+function toUrlQuery({ seed, steps, savedSteps = steps, exercise, stop }) {
   const place = exercise ? `&exercise=${exercise}&stop=${stop}` : "";
-  return `?seed=${seed}&steps=${encodedSteps}${place}`;
+  return `?seed=${seed}&steps=${encodeSteps(savedSteps)}${place}`;
 }
 
 // Keeps the URL's fragment, which is the report's link to the selected item.
@@ -108,21 +113,21 @@ function hideNotice() {
 }
 
 // Returns the document of a run that lasts well beyond `time`, and the run's settings.
-async function fetchRun({ seed, steps, savedSteps = steps }, time) {
+// `pageSteps` are run too, but do not become the user's steps.
+async function fetchRun({ seed, steps, savedSteps = steps }, time, pageSteps = []) {
   const seconds = Math.ceil(time / MICROS_PER_SECOND) + EXTENSION_SECONDS;
   const wait = run.isExtensible ? [`${Math.min(seconds, run.maxStepSeconds)} wait`] : [];
+  const query = toUrlQuery({ seed, steps: savedSteps });
   let response;
   try {
-    response = await fetch(`update${toUrlQuery({ seed, steps: [...savedSteps, ...wait] })}`);
+    response = await fetch(`update${query}&page-steps=${encodeSteps([...pageSteps, ...wait])}`);
   } catch {
     throw new Error("`make play` is no longer running. Start it again, and open its new URL.");
   }
   const text = await response.text();
   if (!response.ok) throw Object.assign(new Error(text), { canRetry: response.status >= 500 });
   const source = new DOMParser().parseFromString(text, "text/html");
-  const settings = readSettings(source);
-  if (wait.length > 0) settings.steps.splice(settings.steps.lastIndexOf(wait[0]), 1);
-  return { source, settings };
+  return { source, settings: readSettings(source) };
 }
 
 // Fetches and shows a run, and returns whether it did. If that fails, the old run stays, and the
@@ -164,7 +169,8 @@ async function showRun(target, options = {}) {
   report.replaceRun(source);
   run = { ...target, ...settings, ...readSteps(settings.steps), seed: target.seed };
   requested = run;
-  if (isNewEntry) history.pushState({ canUndo: true, time }, "", toPageUrl(run));
+  if (isNewEntry)
+    history.pushState({ canUndo: true, time, runBefore: run.runBefore }, "", toPageUrl(run));
   showControlsForRun();
   moveCursorTo(cursor);
   return true;

@@ -50,6 +50,8 @@ function createStepChip(step, index) {
   removeButton.title = "Remove this step";
 
   let dragStartX = null;
+  // The browser sends a click at the end of a drag too.
+  let wasDragged = false;
   chip.addEventListener("pointerdown", (event) => {
     // A step that names a message belongs to that message's time.
     if (event.target === removeButton || MESSAGE_TARGET.test(step)) return;
@@ -62,15 +64,19 @@ function createStepChip(step, index) {
   chip.addEventListener("pointerup", (event) => {
     const dx = dragStartX === null ? 0 : event.clientX - dragStartX;
     dragStartX = null;
-    if (Math.abs(dx) <= 3) return;
+    wasDragged = Math.abs(dx) > 3;
+    if (!wasDragged) return;
     const seconds = formatStepTime(report.xToTime(report.timeToX(time) + dx));
     const otherSteps = run.steps.filter((_, other) => other !== index);
-    changeRun({ steps: [...otherSteps, `${seconds} ${action}`] });
+    // If the new time is refused, the chip is still there, and goes back.
+    changeRun({ steps: [...otherSteps, `${seconds} ${action}`] }).then(() => {
+      chip.style.transform = "";
+    });
   });
   chip.addEventListener("click", (event) => {
     event.stopPropagation();
     if (event.target === removeButton) removeStep(index);
-    else moveCursorTo(time);
+    else if (!wasDragged) moveCursorTo(time);
   });
   return { chip, time };
 }

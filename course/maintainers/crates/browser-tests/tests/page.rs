@@ -166,6 +166,7 @@ fn click_on_a_row_shows_its_own_moment_and_survives_a_reload() {
         open_report(&run_sample_and_read_report("elects_two_leaders", SIMULATED));
     script::run_script(&mut browser, include_str!("play/report_rows.js"));
     script::assert_selection_survives_a_reload(&mut browser);
+    script::assert_timeline_survives_a_reload(&mut browser);
 }
 
 fn synthetic_report() -> String {

@@ -23,6 +23,7 @@ pub(super) const PAGE_SCRIPT: &str = concat!(
     include_str!("js/rpc_table.js"),
     "(() => {\n",
     include_str!("js/utilities.js"),
+    include_str!("js/focus.js"),
     include_str!("js/data.js"),
     include_str!("js/message_items.js"),
     include_str!("js/view.js"),

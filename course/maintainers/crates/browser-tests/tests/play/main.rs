@@ -83,6 +83,50 @@ fn page_does_what_a_person_at_the_keyboard_expects() {
     script::assert_selection_survives_a_reload(&mut page.browser);
 }
 
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn page_can_be_used_with_the_keyboard_alone() {
+    run_scripts("2", LAPTOP, &[include_str!("keyboard_only.js")]);
+}
+
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn change_leaves_the_rest_of_the_page_alone() {
+    let mut page = PlayPage::open_with(&["--servers", "3"], LAPTOP);
+    page.run_script(include_str!("view.js"));
+    script::assert_timeline_survives_a_reload(&mut page.browser);
+}
+
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn steps_work_without_a_test() {
+    let scripts = [include_str!("clients.js"), include_str!("steps.js")];
+    run_scripts("3A", LAPTOP, &scripts);
+}
+
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn steps_work_in_a_test() {
+    let mut page = PlayPage::open_with(&["--test", "test_basic_3a"], LAPTOP);
+    page.run_script(include_str!("clients.js"));
+    page.run_script(include_str!("steps.js"));
+}
+
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn steps_work_in_a_scenario() {
+    let scenario = "3 servers, 1 client, 2000 ms, uniform";
+    let mut page = PlayPage::open_with(&["--scenario", scenario], LAPTOP);
+    page.run_script(include_str!("steps.js"));
+    page.run_script(include_str!("scenario.js"));
+}
+
+#[test]
+#[ignore = "needs chromium; make page-check runs it"]
+fn values_and_answers_are_complete() {
+    run_scripts("3A", LAPTOP, &[include_str!("answers.js")]);
+}
+
 /// Tests that `course/check play` runs in a copy of the workspace, with another solution.
 mod in_copy {
     use super::*;

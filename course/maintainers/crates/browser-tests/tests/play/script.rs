@@ -39,6 +39,19 @@ pub fn assert_selection_survives_a_reload(browser: &mut Chromium) {
     assert_eq!(run_script(browser, read_selection), before);
 }
 
+/// Opens the timeline and zooms in, and asserts that a reload changes neither.
+#[track_caller]
+pub fn assert_timeline_survives_a_reload(browser: &mut Chromium) {
+    run_script(browser, "cluster.close(); report.zoom(0.25);");
+    let read_view = "await settle();
+        report.drawTimeline();
+        const range = [report.view.from, report.view.to].map(Math.round);
+        return [cluster.isOpen(), range, document.querySelector('#step-bar b')?.textContent];";
+    let before = run_script(browser, read_view);
+    browser.reload().unwrap();
+    assert_eq!(run_script(browser, read_view), before);
+}
+
 /// Does what the script asks for, and then lets it continue.
 fn serve_script(browser: &mut Chromium, request: &str) -> Result<()> {
     let (method, params): (String, Value) = serde_json::from_str(request)?;

@@ -26,6 +26,14 @@ function assertEqual(actual, expected, what = "") {
   assert(actualText === expectedText, `${what} ${expectedText}, not ${actualText}`);
 }
 
+// Runs each method of `cases`, and then reports all that failed by their names.
+async function runCases(cases) {
+  const failures = [];
+  for (const [name, runCase] of Object.entries(cases))
+    await runCase().catch((error) => failures.push(`${name}: ${error.message}`));
+  if (failures.length > 0) throw new Error(failures.join("\n"));
+}
+
 // Sends a request to script.rs, and waits until it has been served.
 function askDriver(method, params) {
   return new Promise((resolve) => {
@@ -73,10 +81,15 @@ async function clickOn(target, text = "") {
   await clickAt(centerOf(element));
 }
 
+// The browser acts on these keys only if it gets their codes.
+const KEY_CODES = { Tab: 9, Enter: 13, Escape: 27, ArrowRight: 39, ArrowDown: 40 };
+
 // `modifiers` is a sum of 1 for Alt, 2 for Ctrl, 4 for Meta and 8 for Shift.
 async function pressKey(key, modifiers = 0) {
-  const text = key.length === 1 ? key : "";
-  await askDriver("Input.dispatchKeyEvent", { type: "keyDown", key, text, modifiers });
+  let text = key.length === 1 ? key : "";
+  if (key === "Enter") text = "\r";
+  const event = { type: "keyDown", key, text, modifiers, windowsVirtualKeyCode: KEY_CODES[key] };
+  await askDriver("Input.dispatchKeyEvent", event);
   await settle();
 }
 

@@ -33,12 +33,14 @@ function readServer(server) {
   const label = selectAll(".server-label")[server];
   const slots = selectAll(`.slot[data-server="${server}"]`);
   const markedSlot = (mark) => slots.find((slot) => partText(slot, "markers").includes(mark));
+  const listedValues = textOf("#cluster-values").split("\n").map((line) => line.split(": "));
+  const valuesInList = new Map(listedValues).get(partText(label, "values"));
   return {
     role: roles()[server],
     term: Number(partText(cards()[server], "term").slice("term ".length)),
     vote: partText(label, "vote"),
     progress: partText(label, "progress"),
-    values: partText(label, "values"),
+    values: valuesInList ?? partText(label, "values"),
     commit: Number(textOf(`.commit[data-server="${server}"]`).replace("≥", "")),
     slots,
     matchSlot: markedSlot("●"),

@@ -107,10 +107,9 @@ function drawServer({ server }, states, time) {
     role: `${ROLE_SYMBOLS[state.role] ?? ""}${state.role}`,
     vote: describeVote(state),
     progress: describeProgress(state, time),
-    values: state.role === "down" ? "" : describeValues(server, time),
+    values: state.role === "down" ? "" : describeValuesBriefly(server, time),
   };
   for (const [name, text] of Object.entries(texts)) setText(parts[name], text);
-  parts.values.title = texts.values;
   moveCenterTo(card, stageLayout.servers[server]);
   moveCenterTo(label, stageLayout.labels[server]);
   label.style.textAlign = stageLayout.labels[server].align;

@@ -8,7 +8,7 @@ const stage = byId("cluster-stage");
 // cluster.html has these sizes too.
 const SERVER_DIAMETER = 6;
 const SMALL_SERVER_DIAMETER = 4.8;
-const SERVER_LABEL_WIDTH = 9.6;
+const SERVER_LABEL_WIDTH = 10.8;
 const SERVER_LABEL_LINE_HEIGHT = 1.2;
 const CLIENTS_CARD_WIDTH = 10;
 const CLIENTS_CARD_HEIGHT = 3;

@@ -2,10 +2,17 @@
 "use strict";
 
 // The widths of the columns, in multiples of the view's font size. cluster.html has the last two.
-const COMMAND_COLUMN_WIDTH = 3.4;
-const OPERATION_COLUMN_WIDTH = 4.4;
+const MIN_COMMAND_COLUMN_WIDTH = 3.4;
+const MIN_OPERATION_COLUMN_WIDTH = 4.4;
 const SERVER_COLUMN_WIDTH = 3.4;
 const TOTAL_COLUMN_WIDTH = 4.2;
+
+// The width of an entry's frame, its padding and the gap beside it.
+const ENTRY_FRAME_WIDTH = 0.85;
+
+// Longer labels are abbreviated. See `shortLabels`.
+const COMMAND_LABEL_CHARS = 5;
+const OPERATION_LABEL_CHARS = 8;
 
 const LOG_ROLE_SYMBOLS = { leader: "★", down: "✗" };
 
@@ -18,7 +25,16 @@ const progressByLink = new Map();
 // Everything that the table on the screen depends on, as JSON.
 let drawnLogsKey = null;
 
+// The label of each entry, and the width of a column in which all of them fit.
+let entryLabels;
+let entryColumnWidth;
+
 function resetClusterLogs() {
+  entryLabels = shortLabels(data.entryOperations ? OPERATION_LABEL_CHARS : COMMAND_LABEL_CHARS);
+  entryColumnWidth = [...new Set(entryLabels)].reduce(
+    (widest, label) => Math.max(widest, measureText(label, 700) + ENTRY_FRAME_WIDTH),
+    data.entryOperations ? MIN_OPERATION_COLUMN_WIDTH : MIN_COMMAND_COLUMN_WIDTH,
+  );
   areAppliesRecorded = serverLanes.some((lane) =>
     lane.items.some((item) => item.kind === "start" || item.kind === "apply"),
   );
@@ -55,10 +71,7 @@ function createEntry(log, index) {
   const [term] = data.entries[id];
   const label = entryLabel(id);
   const entry = createElement("span", undefined, "entry");
-  entry.append(
-    createElement("b", label),
-    createElement("span", `T${term ?? "?"}`),
-  );
+  entry.append(createElement("b", entryLabels[id]), createElement("span", `T${term ?? "?"}`));
   entry.title = `index ${index}, term ${term ?? "unknown"}: ${operationOfEntry(id)?.what ?? label}`;
   entry.classList.toggle("committed", index <= log.commitIndex);
   entry.classList.toggle("maybe-snapshot", mayBeInSnapshot(log, index));
@@ -97,8 +110,7 @@ function chooseClusterLogIndexes(logs, focusIndex, totalCount) {
   const tables = byId("cluster-tables");
   const width = tables.clientWidth / parseFloat(getComputedStyle(tables).fontSize) - 2;
   const room = width - SERVER_COLUMN_WIDTH - totalCount * TOTAL_COLUMN_WIDTH;
-  const columnWidth = keyValueOperations.length > 0 ? OPERATION_COLUMN_WIDTH : COMMAND_COLUMN_WIDTH;
-  const columns = Math.max(2, Math.floor(room / columnWidth));
+  const columns = Math.max(1, Math.floor(room / entryColumnWidth));
   const lastIndex = Math.max(...logs.map((log) => log.entries.length)) + 1;
   const range = { columns, lastIndex, centerIndex: focusIndex };
   return chooseLogIndexes(byId("cluster-logs-scroller"), logs, range);
@@ -155,7 +167,7 @@ function drawClusterLogs(states, time) {
     data.failed && logs[server].entries.length === 0 && !logs[server].mayHaveMore;
   const shownLanes = serverLanes.filter((lane) => !isHidden(lane));
   const cells = ["log", ...totals].map((text) => createElement("span", text, "heading"));
-  cells.splice(1, 0, ...createIndexHeadings("span", indexes, focusIndex));
+  cells.splice(1, 0, ...createIndexHeadings("span", logs, indexes, focusIndex));
   for (const lane of shownLanes) {
     const columns = { indexes, totals, progress: progress[lane.server] };
     cells.push(...createLogRow(lane, logs[lane.server], states[lane.server], columns));
@@ -169,6 +181,7 @@ function drawClusterLogs(states, time) {
   const hiddenLanes = serverLanes.filter(isHidden);
   const emptyLogs = `${capitalize(withVerb(hiddenLanes, "has", "have"))} no entries.`;
   setText(byId("cluster-empty-logs"), hiddenLanes.length > 0 ? emptyLogs : "");
+  setText(byId("cluster-values"), listLongValues(states, time));
   setText(byId("cluster-legend"), describeLogLegend(!grid.hidden, leader));
   const warnings = hasUnknowns
     ? ["? and ≥: the RPCs do not show the value", ...data.unclear]

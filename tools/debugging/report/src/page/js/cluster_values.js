@@ -68,6 +68,24 @@ function describeValues(server, time) {
   return pairs.length > 0 ? `expected ${pairs.reverse().join(" ")}` : "";
 }
 
+const fitsInLabel = (text) => measureText(text) <= SERVER_LABEL_WIDTH;
+
+// Returns the values for a server's label. If they do not fit, it refers to `listLongValues`.
+function describeValuesBriefly(server, time) {
+  const text = describeValues(server, time);
+  return fitsInLabel(text) ? text : `values at ${logsAtTime(time)[server].commitIndex}`;
+}
+
+// Returns a line such as "values at 7: expected x=ab y=c" for each label that is too short.
+function listLongValues(states, time) {
+  const lines = new Set();
+  for (const { server } of serverLanes) {
+    const text = states[server].role === "down" ? "" : describeValues(server, time);
+    if (!fitsInLabel(text)) lines.add(`${describeValuesBriefly(server, time)}: ${text}`);
+  }
+  return [...lines].join("\n");
+}
+
 // Returns the values that the entries committed by `time` give, or undefined if they are unknown.
 function expectedValues(time) {
   if (!playbackStops) prepareClusterView();

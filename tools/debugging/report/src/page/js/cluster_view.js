@@ -245,6 +245,8 @@ const CLUSTER_KEYS = {
 function handleClusterKeyDown(event) {
   // The space bar presses the button that has the focus.
   if (event.key === " " && event.target.matches("button, summary")) return;
+  // The arrow keys scroll the logs if those have the focus.
+  if (event.key.startsWith("Arrow") && event.target.matches(".log-scroller")) return;
   const runCommand = isClusterOpen ? CLUSTER_KEYS[event.key] : event.key === "v" && openClusterView;
   if (!runCommand) return;
   event.preventDefault();
@@ -273,7 +275,9 @@ function installClusterView() {
   window.addEventListener("click", ({ detail: clickCount, target }) => {
     if (isClusterOpen && clickCount > 0) target.closest("button")?.blur();
   });
-  byId("cluster-speed").addEventListener("change", ({ target }) => target.blur());
+  window.addEventListener("change", ({ target }) => {
+    if (isClusterOpen && !isKeyboardInUse && target.matches("select")) target.blur();
+  });
   byId("scrubber-input").addEventListener("pointerup", ({ target }) => target.blur());
   // A printout shows the timeline, because it covers more than one instant.
   window.addEventListener("beforeprint", () => {

@@ -165,6 +165,8 @@ function payloadSections(rpc) {
   const elements = [createElement("h3", "Arguments"), createElement("pre", args || omitted)];
   if (rpcs.answered[rpc] !== NEVER)
     elements.push(createElement("h3", "Reply"), createElement("pre", reply || omitted));
+  // A long text scrolls, and the keyboard scrolls only what has the focus.
+  for (const element of elements) if (element.matches("pre")) element.tabIndex = 0;
   return elements;
 }
 
@@ -182,6 +184,7 @@ function createItemTable(caption, headings, rows, className) {
     if (item === selected) row.className = "selected";
     row.addEventListener("click", () => revealItem(item, { moment: { t } }));
   }
+  linkWithArrowKeys([...body.rows], "ArrowUp", "ArrowDown");
   return table;
 }
 

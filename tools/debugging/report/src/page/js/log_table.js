@@ -2,9 +2,11 @@
 // log_replay.rs reconstructs them as a list of changes.
 "use strict";
 
-// The range of column widths, in characters.
+// A column has room for at least this many characters.
 const MIN_ENTRY_CHARS = 7;
-const MAX_ENTRY_CHARS = 14;
+
+// A longer command is abbreviated, as far as it can then still be told from the others.
+const WHOLE_COMMAND_CHARS = 11;
 
 // The width of a character in the table, in pixels.
 const LOG_CHAR_WIDTH = 8.5;
@@ -35,7 +37,11 @@ function decodeLogChange(change) {
 let replayedLogs;
 let appliedChangeCount = 0;
 
+// The results of `shortLabels`, by its argument.
+const shortLabelsByLength = new Map();
+
 function forgetReplayedLogs() {
+  shortLabelsByLength.clear();
   replayedLogs = undefined;
   appliedChangeCount = 0;
 }
@@ -96,10 +102,21 @@ function selectedLogIndex() {
 const mayBeInSnapshot = (log, index) =>
   Boolean(data.hasUnclearSnapshots) && index <= log.commitIndex;
 
+// Returns a label for each of `data.entries`. They are abbreviated to `length` characters, or to as
+// many more as it takes for different commands to look different.
+function shortLabels(length) {
+  if (!shortLabelsByLength.has(length)) {
+    const labels = data.entries.map((_, entry) => entryLabel(entry));
+    const short = labels.map((label) => omitMiddle(label, length));
+    const areDistinct = new Set(short).size === new Set(labels).size;
+    shortLabelsByLength.set(length, areDistinct ? short : shortLabels(length + 1));
+  }
+  return shortLabelsByLength.get(length);
+}
+
 // Formats an entry as "term·command".
-function formatEntry(entryId) {
+function formatEntry(entryId, command = shortLabels(WHOLE_COMMAND_CHARS)[entryId]) {
   const [term] = data.entries[entryId];
-  const command = entryLabel(entryId);
   const termText = `${term ?? "?"}`;
   return command === "" ? termText : `${termText}·${command}`;
 }
@@ -110,8 +127,7 @@ function summarizeLogIndex(index, logs) {
   logs.forEach((log, server) => {
     let entry = log.mayHaveMore ? "unknown" : "nothing";
     if (index <= log.snapshotIndex) entry = "the snapshot";
-    else if (index <= log.entries.length)
-      entry = truncate(formatEntry(log.entries[index - 1]), MAX_ENTRY_CHARS);
+    else if (index <= log.entries.length) entry = formatEntry(log.entries[index - 1]);
     serversByEntry.set(entry, [...(serversByEntry.get(entry) ?? []), server]);
   });
   const clauses = [...serversByEntry].map(
@@ -121,25 +137,33 @@ function summarizeLogIndex(index, logs) {
   return `Index ${index}: ${clauses.join("; ")}.`;
 }
 
-// Returns the first index at which one log is known to have another term than another log, or to
-// have ended. Returns Infinity if there is none. Empty logs do not count.
+// Returns the first index at which one log is known to have another term or command than another
+// log, or to have ended. Returns Infinity if there is none. Empty logs do not count.
 function findDivergence(logs) {
-  const termAt = ({ entries, snapshotIndex, mayHaveMore }, index) => {
-    if (index <= snapshotIndex || entries.length === 0) return null;
-    if (index > entries.length) return mayHaveMore ? null : "ended";
-    return data.entries[entries[index - 1]][0];
+  const entryAt = ({ entries, snapshotIndex, mayHaveMore }, index) => {
+    if (index <= snapshotIndex || entries.length === 0) return [null, ""];
+    if (index > entries.length) return [mayHaveMore ? null : "ended", ""];
+    return data.entries[entries[index - 1]];
   };
+  const differ = (values) => values.some((value) => value !== values[0]);
   const longestLog = Math.max(...logs.map((log) => log.entries.length));
   for (let index = 1; index <= longestLog; index++) {
-    const terms = logs.map((log) => termAt(log, index)).filter((term) => term !== null);
-    if (terms.some((term) => term !== terms[0])) return index;
+    const entries = logs.map((log) => entryAt(log, index));
+    const terms = entries.map(([term]) => term).filter((term) => term !== null);
+    const commands = entries.map(([, command]) => command).filter(Boolean);
+    if (differ(terms) || differ(commands)) return index;
   }
   return Infinity;
 }
 
+// Returns the index at which a table shows that the logs diverge. It shows that only if the reader
+// is looking for something, because logs differ all the time in a healthy run.
+const findShownDivergence = (logs, focusIndex) =>
+  data.failed || focusIndex === selectedLogIndex() ? findDivergence(logs) : Infinity;
+
 // Returns the indexes for a table of logs that has room for `columns` of those up to `lastIndex`.
 // They are around `centerIndex`, until the user scrolls. If the logs diverge further left, the
-// first column shows that index, provided that the reader is looking for something.
+// first column shows that index.
 function chooseLogIndexes(scroller, logs, { columns, lastIndex, centerIndex }) {
   const hiddenCount = Math.max(0, lastIndex - columns);
   scroller.style.setProperty("--hidden-width", `${hiddenCount * SCROLL_PIXELS_PER_ENTRY}px`);
@@ -150,16 +174,18 @@ function chooseLogIndexes(scroller, logs, { columns, lastIndex, centerIndex }) {
   }
   const firstIndex = 1 + Math.round(scroller.scrollLeft / SCROLL_PIXELS_PER_ENTRY);
   const indexes = Array.from({ length: columns }, (_, column) => firstIndex + column);
-  if (columns > 1 && (data.failed || centerIndex === selectedLogIndex()))
-    indexes[0] = Math.min(firstIndex, findDivergence(logs));
+  if (columns > 1) indexes[0] = Math.min(firstIndex, findShownDivergence(logs, centerIndex));
   return indexes;
 }
 
 // Returns the heading of each of these indexes.
-function createIndexHeadings(tag, indexes, focusIndex) {
+function createIndexHeadings(tag, logs, indexes, focusIndex) {
+  const divergence = findShownDivergence(logs, focusIndex || Infinity);
   return indexes.map((index, column) => {
     const heading = createElement(tag, index, "heading");
     heading.classList.toggle("focused", index === focusIndex);
+    heading.classList.toggle("diverged", index === divergence);
+    if (index === divergence) heading.title = "The logs first differ at this index";
     heading.classList.toggle("before-gap", indexes[column + 1] > index + 1);
     return heading;
   });
@@ -167,11 +193,10 @@ function createIndexHeadings(tag, indexes, focusIndex) {
 
 // Chooses as many log indexes around `centerIndex` as fit, and the width of their columns.
 function chooseLogColumns(logs, centerIndex) {
-  const nearbyEntries = logs.flatMap((log) =>
-    log.entries.slice(Math.max(0, centerIndex - 10), centerIndex + 10),
+  const columnChars = data.entries.reduce(
+    (longest, _, entry) => Math.max(longest, formatEntry(entry).length),
+    MIN_ENTRY_CHARS,
   );
-  const longestEntry = Math.max(...nearbyEntries.map((entry) => formatEntry(entry).length));
-  const columnChars = Math.min(MAX_ENTRY_CHARS, Math.max(MIN_ENTRY_CHARS, longestEntry));
   const columnPixels = columnChars * LOG_CHAR_WIDTH + 9;
   const maxColumns = Math.max(1, Math.floor((byId("logs").clientWidth - 170) / columnPixels));
   const lastIndex = Math.max(...logs.map((log) => log.entries.length));
@@ -202,9 +227,10 @@ function showLogTable() {
   table.style.setProperty("--column-chars", columnChars);
   const headingRow = table.insertRow();
   headingRow.append(createElement("th"));
-  headingRow.append(...createIndexHeadings("th", indexes, focusIndex), createElement("th"));
+  headingRow.append(...createIndexHeadings("th", logs, indexes, focusIndex), createElement("th"));
   for (const lane of serverLanes)
     fillLogRow(table.insertRow(), lane, logs[lane.server], { indexes, focusIndex, time });
+  linkWithArrowKeys([...table.querySelectorAll(".entry")], "ArrowLeft", "ArrowRight");
   section.querySelector("table").replaceWith(table);
 }
 
@@ -239,7 +265,7 @@ function fillEntryCell(cell, lane, log, index) {
     cell.classList.add("snapshot");
   } else {
     cell.textContent = formatEntry(entry);
-    cell.title = `${lane.name}, index ${index}: ${formatEntry(entry)}`;
+    cell.title = `${lane.name}, index ${index}: ${formatEntry(entry, entryLabel(entry))}`;
     if (index <= log.lastApplied) cell.classList.add("applied");
     else if (index <= log.commitIndex) cell.classList.add("committed");
     if (mayBeInSnapshot(log, index)) cell.classList.add("maybe-snapshot");

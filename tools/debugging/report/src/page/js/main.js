@@ -123,12 +123,59 @@ function showInitialView() {
   highlightCurrentEvent();
 }
 
+// A run that fails in another way after a reload opens at its own failure.
+const identifyFailure = () => (data.failed ? data.message : "");
+
+const SAVED_FIELDS = ["cluster-speed", "log-filter", "message-filter", "search-input"];
+
+// Saves the view, so that reloading the page returns to it.
+function saveView() {
+  const saved = {
+    failure: identifyFailure(),
+    isClusterOpen,
+    isDetailed: document.body.classList.contains("details-open"),
+    time: isClusterOpen ? clusterTime : (pinnedLogTime ?? clusterTime),
+    server: selectedServer,
+    range: isFullyZoomedOut() ? null : [view.from, view.to],
+    fields: SAVED_FIELDS.map((id) => [id, byId(id).value]),
+  };
+  sessionStorage.setItem(location.href, JSON.stringify(saved));
+}
+
+// Returns what `saveView` saved for this page, or null.
+function readSavedView() {
+  try {
+    const saved = JSON.parse(sessionStorage.getItem(location.href));
+    return saved?.failure === identifyFailure() ? saved : null;
+  } catch {
+    // The browser may deny a local file any storage.
+    return null;
+  }
+}
+
+function restoreView(saved) {
+  for (const [id, value] of saved.fields) byId(id).value = value;
+  fillToolbar();
+  if (hasClusterView()) {
+    if (serverLanes[saved.server]) selectServer(saved.server);
+    openClusterView(saved.time);
+    if (saved.isDetailed !== document.body.classList.contains("details-open")) toggleDetails();
+    if (!saved.isClusterOpen) closeClusterView();
+  }
+  if (saved.range) showTimeRange(...saved.range);
+  else showWholeTest();
+}
+
 loadColors();
 loadRun(document);
+const savedView = readSavedView();
+window.addEventListener("pagehide", saveView);
+installFocusKeeper();
 installEventListeners();
 installClusterView();
 resizeCanvas();
 showInitialView();
+if (savedView) restoreView(savedView);
 showLogTable();
 drawTimeline();
 // The load time in milliseconds, for measuring how fast large reports open.
@@ -147,6 +194,8 @@ window.report = {
     return rpcs;
   },
   replaceRun,
+  savedView,
+  restoreView,
   view,
   timeToX,
   xToTime,
@@ -166,6 +215,7 @@ window.report = {
   selectedItem: () => selected,
   selectedMoment: () => selectedMoment,
   listenForShortcuts,
+  isKeyboardInUse: () => isKeyboardInUse,
   cluster: {
     open: openClusterView,
     close: closeClusterView,

@@ -22,6 +22,21 @@ function formatDuration(micros) {
 const truncate = (text, maxLength) =>
   text.length > maxLength ? `${text.slice(0, maxLength)}…` : text;
 
+// Shortens a text to `maxLength` characters, as in "12…89".
+function omitMiddle(text, maxLength) {
+  if (text.length <= maxLength) return text;
+  const headLength = maxLength >> 1;
+  return `${text.slice(0, headLength)}…${text.slice(text.length - maxLength + headLength + 1)}`;
+}
+
+const measuringContext = document.createElement("canvas").getContext("2d");
+
+// Returns the width of a text in the page's font, in multiples of the font size.
+function measureText(text, weight = 400) {
+  measuringContext.font = `${weight} 16px system-ui, sans-serif`;
+  return measuringContext.measureText(text).width / 16;
+}
+
 const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 // Returns text such as "1, 2 and 4".
