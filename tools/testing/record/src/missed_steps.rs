@@ -41,10 +41,13 @@ fn with_watched_steps<T>(f: impl FnOnce(&mut Vec<WatchedStep>) -> T) -> T {
     sim::unsimulated(|| f(&mut lock(&WATCHED_STEPS)))
 }
 
-/// Starts tracking the steps of this run, in place of any earlier ones.
+/// Starts tracking the steps of this run. If the test starts a second cluster, the steps keep what
+/// they did in the first.
 pub fn watch_steps(step_lists: &[&Steps]) {
     with_watched_steps(|watched| {
-        watched.clear();
+        if !watched.is_empty() {
+            return;
+        }
         for step in step_lists.iter().flat_map(|steps| steps.as_slice()) {
             watched.push(WatchedStep {
                 step: step.clone(),

@@ -254,3 +254,20 @@ fn graded_run_ignores_lab_steps_from_the_environment() {
         );
     }
 }
+
+/// The final check of a graded test starts a second cluster.
+#[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
+fn steps_stay_performed_when_a_test_starts_a_second_cluster() {
+    let binary = build_test_binary("kvraft", "test_test");
+    let output = simulation_command(&binary, 1, "1 put 1 q a; 1 get 1 q")
+        .args(["--exact", "test_basic_3a"])
+        .envs([
+            ("LAB_GRADED", "1"),
+            ("LAB_STRICT", "1"),
+            ("LAB_PICTURE", "0"),
+        ])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", combined_output(&output));
+}

@@ -1,6 +1,6 @@
 // Uses the page of Lab 2 without a mouse.
-/* global askDriver, assert, assertEqual, cluster, isVisible, play, pressKey, report, runCases, seek,
-   selectAll, steps, stepUntil, typeSteps, waitUntil */
+/* global askDriver, assert, assertEqual, cluster, isVisible, play, pressKey, report, runCases,
+   seek, selectAll, steps, stepUntil, typeSteps, waitUntil */
 
 const SHIFT = 8;
 const hasFocus = (selector) => document.activeElement.matches(selector);

@@ -5,6 +5,7 @@
 await runCases({
   async "an error names the mistake, and the run stays"() {
     await typeSteps("1.5 heal");
+    assertEqual(report.data.missedSteps, []);
     const mistakes = {
       "1 crash 5": "the servers are 0 to",
       "1 heal with leader 7": "the servers are 0 to",
