@@ -508,7 +508,8 @@ fn forgets_its_vote() {
     record::server_started(2);
     record::state_persisted(2);
     call_voter::<VoteReply>(&net, 1, "Sample.RequestVote");
-    panic!("term 5 has 2 (>1) leaders");
+    // With these details, the failure is too long for the terminal.
+    panic!("term 5 has 2 (>1) leaders\n  one is server 0\n  the other is server 1");
 }
 
 /// Server 0 acts as the leader although only server 1 asked for votes.
