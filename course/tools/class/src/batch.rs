@@ -599,7 +599,7 @@ fn print_final_report(
     if question_count > 0 {
         let path = results.join(CORRECTIONS_FILE);
         let heading = format!(
-            "Questions. Add one answer to each at the end of {}, and run again.",
+            "Questions. Add the answers that apply at the end of {}, and run again.",
             path.display()
         );
         let explanation =

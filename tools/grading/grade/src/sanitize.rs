@@ -87,11 +87,20 @@ pub fn truncate_middle(text: &str, max_bytes: usize) -> String {
     omit_middle(&text, max_bytes / 4, max_bytes * 3 / 4)
 }
 
-/// Replaces the middle of `text` with [`OMISSION_MARKER`].
+/// Replaces the middle of `text` with [`OMISSION_MARKER`]. It keeps only whole lines, unless that
+/// would leave nothing of the head or of the tail.
 fn omit_middle(text: &str, head_bytes: usize, tail_bytes: usize) -> String {
     let head_end = floor_char_boundary(text, head_bytes);
     let tail_start = floor_char_boundary(text, text.len() - tail_bytes);
-    [&text[..head_end], OMISSION_MARKER, &text[tail_start..]].concat()
+    let mut head = &text[..head_end];
+    if let Some((whole_lines, _)) = head.rsplit_once('\n').filter(|parts| !parts.0.is_empty()) {
+        head = whole_lines;
+    }
+    let mut tail = &text[tail_start..];
+    if let Some((_, whole_lines)) = tail.split_once('\n').filter(|parts| !parts.1.is_empty()) {
+        tail = whole_lines;
+    }
+    [head, OMISSION_MARKER, tail].concat()
 }
 
 /// Returns the first line of a failure, and a second line for its diagnosis if it has one. The
@@ -208,6 +217,14 @@ mod tests {
             summarize_failure(&Failure::from_message("it hung\nWhy: it waits\nmore")),
             "it hung\nWhy: it waits"
         );
+    }
+
+    #[test]
+    fn truncation_leaves_no_part_of_a_line() {
+        let line = "server 1 got Reply { term: 2 }";
+        let text = truncate_failure("", &format!("{line}\n").repeat(1000));
+        let others = Vec::from_iter(text.lines().filter(|other| *other != line));
+        assert_eq!(others, [OMISSION_MARKER.trim()]);
     }
 
     #[test]

@@ -10,8 +10,8 @@ const OUT_OF_TIME_CAUSE: &str = "time ran out before it had a result\n\
     For the course staff: Regrade on a less busy machine, or use a longer --deadline.";
 
 /// Introduces the review note that lists the tests which failed three times on a busy machine.
-const BUSY_MACHINE_NOTE: &str = "The machine was busy, but these tests failed in real time, in \
-                                 simulation and in real time again";
+const BUSY_MACHINE_NOTE: &str = "The machine was busy. These tests still count as failed, because \
+                                 they failed in real time, in simulation and in real time again";
 
 /// Collects the test results of one submission while it is being graded.
 #[derive(Clone)]

@@ -113,7 +113,7 @@ impl Question {
         for (name, contradiction) in contradictions {
             let entered = scheme.scale(contradiction.entered_points);
             let new = scheme.to_grade(contradiction.new_points);
-            let condition = format!("its {entered} stays instead of the new {new}");
+            let condition = format!("you keep {entered} instead of the new {new}");
             let reading = Reading::about_student(&condition, name)
                 .with_cell("confirmed", contradiction.entered_points);
             answers.push(Answer {

@@ -199,7 +199,7 @@ fn open_questions(question_lines: &[String]) -> Section {
     let mut lines = question_lines.to_vec();
     if !lines.is_empty() {
         let advice =
-            format!("Add one answer to each at the end of {CORRECTIONS_FILE}, and run again.");
+            format!("Add the answers that apply at the end of {CORRECTIONS_FILE}, and run again.");
         lines.insert(0, advice);
     }
     Section {

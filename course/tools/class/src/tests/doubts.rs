@@ -31,7 +31,7 @@ fn a_grade_in_the_course_system_stays_until_the_computed_points_are_confirmed() 
         plain.submit("Anna Bell/raft.rs", 4);
         for class in [plain, autolab_class(1, 4, entered)] {
             for _ in 0..2 {
-                class.run_expecting_question("", "stays instead of the new 4");
+                class.run_expecting_question("", " instead of the new 4");
                 assert!(class.imports().is_empty());
             }
             class.confirm("Anna Bell", &entered.to_string());
@@ -52,7 +52,7 @@ fn a_grade_in_the_course_system_stays_until_the_computed_points_are_confirmed() 
 fn a_kept_grade_is_a_question_again_after_a_correction_or_an_upload() {
     let class = TestClass::new("Name,Lab 2A\n\"Bell, Anna\",40\n");
     class.submit("Anna Bell/raft.rs", 1);
-    let output = class.run_expecting_question("--full-marks 100", "its 40 stays");
+    let output = class.run_expecting_question("--full-marks 100", "you keep 40");
     class.answer(&output, "gets 40");
     class.run("").unwrap();
     class.append_correction(&[("student", "Anna Bell"), ("adjustment", "2")]);

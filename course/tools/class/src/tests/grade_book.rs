@@ -333,17 +333,17 @@ fn enter_grade(class: &TestClass, grade: &str) {
 fn only_the_new_grades_that_the_previous_run_showed_are_accepted() {
     let class = class_with_entered_grade("0");
     let accept = "--full-marks 100 --accept-new-grades";
-    class.run_expecting_question(accept, "its 0 stays instead of the new 80");
+    class.run_expecting_question(accept, "you keep 0 instead of the new 80");
     enter_grade(&class, "30");
-    class.run_expecting_question(accept, "its 30 stays instead of the new 80");
+    class.run_expecting_question(accept, "you keep 30 instead of the new 80");
     class.submit("anna/raft.rs", 9);
-    class.run_expecting_question(accept, "its 30 stays instead of the new 90");
+    class.run_expecting_question(accept, "you keep 30 instead of the new 90");
     class.run_expecting_points(accept, &["9"]);
     assert_eq!(class.column("imports/1-grades.csv", 1), ["90"]);
 
     enter_grade(&class, "95");
     for _ in 0..2 {
-        class.run_expecting_question("", "its 95 stays instead of the new 90");
+        class.run_expecting_question("", "you keep 95 instead of the new 90");
         assert!(class.imports().is_empty());
     }
 }
@@ -352,7 +352,7 @@ fn only_the_new_grades_that_the_previous_run_showed_are_accepted() {
 fn a_kept_grade_stays_until_it_or_the_points_change() {
     let class = class_with_entered_grade("3");
     let keep = |entered: &str| {
-        let phrase = format!("its {entered} stays");
+        let phrase = format!("you keep {entered}");
         class.answer(&class.run_expecting_question("", &phrase), &phrase);
         for args in ["--accept-new-grades", ""] {
             assert_contains(&class.run(args).unwrap(), "Nothing new to import");
@@ -390,7 +390,7 @@ fn an_entered_grade_and_unknown_days_late_are_settled_in_turn() {
         let output = class.run_expecting_question("--late-rule", "contradicts");
         if question_count == 2 {
             class.answer(&output, "1 day late");
-            class.run_expecting_question("", "its 3 stays instead of the new 9");
+            class.run_expecting_question("", "you keep 3 instead of the new 9");
         }
         class.run("--accept-new-grades").unwrap();
         assert_eq!(class.points(), [(points * 9 / 10).to_string()]);

@@ -152,7 +152,7 @@ fn an_autolab_class_keeps_its_extensions_and_tweaks() {
     ];
     download(&class, LabPart::Lab3A, "autolab-final", &points);
     let output = run(&class, "autolab-1-at-close", AUTOLAB_ARGS, 1);
-    class.answer(&output, "its 27.5 stays instead of the new 25");
+    class.answer(&output, "you keep 27.5 instead of the new 25");
     let output = run(&class, "autolab-1-at-close", AUTOLAB_ARGS, 0);
     assert_eq!(
         class.points().join(","),
