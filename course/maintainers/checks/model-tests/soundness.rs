@@ -20,7 +20,8 @@ fn diagnose_recording(recording: &Recording) -> Option<String> {
     let input = CheckerInput::new(&analysis);
     let diagnosis = first_safety_violation(&input).or_else(|| {
         LIVENESS_CHECKERS
-            .iter()
+            .into_iter()
+            .flatten()
             .find_map(|checker| checker.run(&input))
     })?;
     Some(diagnosis.to_string())

@@ -10,6 +10,7 @@ pub(crate) mod client_requests;
 pub(crate) mod command_log;
 mod fast_hash;
 pub(crate) mod handling;
+pub(crate) mod progress;
 pub(crate) mod service_analysis;
 pub(crate) mod trace;
 mod tracer;

@@ -10,7 +10,7 @@
 //! ```
 
 use crate::analysis::diagnosis::{DIAGNOSIS_PREFIX, Diagnosis};
-use crate::analysis::text::wrap_line;
+use crate::analysis::text::{format_time, wrap_line};
 use crate::event_history::{EventHistory, Mistake};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -22,6 +22,9 @@ const DETAILS_HEADING: &str = "Details of the failure:";
 
 /// The start of the failure message of a test that exceeded its time limit.
 pub const TIMEOUT_MESSAGE_PREFIX: &str = "test took longer than";
+
+/// The start of the line that names the first step that did not happen.
+const PROGRESS_PREFIX: &str = "Progress: ";
 
 /// The start of a line that names a bug that the failure is not about.
 const ALSO_SEEN_PREFIX: &str = "Also seen: ";
@@ -115,10 +118,11 @@ pub struct Failure {
     pub kind: FailureKind,
     /// One line that says what went wrong.
     pub headline: String,
+    /// Where progress stopped, if the test waited in vain. It has a help if there is no diagnosis.
+    #[serde(default)]
+    pub progress: String,
     /// The cause, if it is known.
     pub diagnosis: Option<Explanation>,
-    /// Where to look, if there is no diagnosis.
-    pub hint: String,
     /// Further facts from the test, and the backtrace.
     pub details: String,
     /// Bugs that the failure is not about.
@@ -226,14 +230,24 @@ impl Failure {
         if self.diagnosis.is_none() {
             self.set_diagnosis(history.diagnosis.as_ref());
         }
+        if let Some(stall) = &history.stall {
+            self.progress = wrap_line(PROGRESS_PREFIX, &stall.sentence);
+            if self.diagnosis.is_none() {
+                self.progress += &format!("\n{}", wrap_line(HELP_PREFIX, stall.step.help()));
+            }
+        }
         if !history.shows_naming_advice {
             self.appendix = join_parts(&[&self.appendix, &history.naming_advice]);
         }
         if let Some(note) = &history.note {
             self.add_note(&wrap_line("  note: ", note));
         }
-        for summary in &history.also_seen {
+        for (summary, evidence) in &history.also_seen {
             self.add_note(&wrap_line(ALSO_SEEN_PREFIX, summary));
+            for event in evidence {
+                let prefix = format!("  {}  ", format_time(event.at));
+                self.add_note(&wrap_line(&prefix, &event.description));
+            }
         }
     }
 
@@ -248,12 +262,11 @@ impl Failure {
 
     /// Returns every part of the message in order, for a caller that limits their length.
     pub fn parts_mut(&mut self) -> Vec<&mut String> {
-        let mut parts = vec![&mut self.headline];
+        let mut parts = vec![&mut self.headline, &mut self.progress];
         if let Some(diagnosis) = &mut self.diagnosis {
             parts.extend([&mut diagnosis.summary, &mut diagnosis.body]);
         }
         parts.extend([
-            &mut self.hint,
             &mut self.details,
             &mut self.notes,
             &mut self.appendix,
@@ -272,10 +285,8 @@ impl Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let explanation = match &self.diagnosis {
-            Some(diagnosis) => join_parts(&[&self.why_line(), &diagnosis.body]),
-            None => self.hint.clone(),
-        };
+        let body = self.diagnosis.as_ref().map_or("", |one| &one.body);
+        let explanation = join_parts(&[&self.progress, &self.why_line(), body]);
         let mut parts = vec![self.headline.as_str(), &explanation];
         if !explanation.is_empty() && self.details.starts_with(' ') {
             parts.push(DETAILS_HEADING);

@@ -7,6 +7,8 @@
 //! | --- | --- |
 //! | `20 down 1`, `30 up 1` | Server 1 crashes, or restarts. |
 //! | `5 start 1 7 x 2` | On server 1, `start` returns index 7 and term 2 for command x. |
+//! | `5 refuses 1` | On server 1, `start` rejects a command. |
+//! | `30 blocks 1` | The last start of server 1 never returns. |
 //! | `9 apply 1 7 x` | Server 1 applies command x at index 7. |
 //! | `9 executes 1 x1` | The key/value server 1 decodes the command x1. |
 //! | `9 executes 1 x1 elsewhere` | It does so on another thread. |
@@ -50,7 +52,7 @@
 use super::raft_rpc::{RaftRpc, RpcKind, SentEntry};
 use super::recording::Recording;
 use line_formats::ServerState;
-use record::{ClusterEvents, CommandStage, Focus, ServiceEvent, digest};
+use record::{ClusterEvents, CommandStage, Focus, ServiceEvent, StartResult, digest};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -96,6 +98,16 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
                     servers.record_lifecycle(at, server, true);
                 }
                 servers.count = count;
+            }
+            "blocks" => servers.is_starting[parse_number::<usize>(words[2])] = true,
+            "refuses" => {
+                let result = StartResult {
+                    at,
+                    index: 0,
+                    term: 0,
+                    is_leader: false,
+                };
+                servers.last_start_results[parse_number::<usize>(words[2])] = Some(result);
             }
             "shutdown" => servers.stopped_at = Some(at),
             "test" => {

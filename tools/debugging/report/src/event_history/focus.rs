@@ -3,7 +3,7 @@
 use super::event::{Anchor, Event};
 use crate::analysis::citation::Citation;
 use crate::analysis::inference::Analysis;
-use record::{ClusterEvents, CommandEvent, Focus};
+use record::{ClusterEvents, CommandEvent};
 use std::collections::HashSet;
 use std::time::Duration;
 
@@ -36,21 +36,6 @@ fn cite_command(servers: &ClusterEvents, focus: &CommandEvent) -> Vec<Citation> 
     );
     related.push(focus);
     related.into_iter().map(Citation::of_command).collect()
-}
-
-/// Returns how long the test had waited when it failed, or `None` if it objected to a result.
-pub(super) fn measure_wait(analysis: &Analysis<'_>) -> Option<Duration> {
-    let since = match analysis.focus {
-        _ if analysis.servers.stopped_at.is_some() => return None,
-        _ if !analysis.servers.findings.is_empty() => return None,
-        Some(Focus::Mark(_)) => return None,
-        Some(Focus::Operation(_)) => {
-            let operation = analysis.focused_operation()?;
-            operation.ret.is_none().then_some(operation.call.at)?
-        }
-        Some(Focus::Server(_)) | None => Duration::ZERO,
-    };
-    Some(analysis.end.saturating_sub(since))
 }
 
 /// Returns what the harness saw in the threads of a test that hung.

@@ -3,6 +3,7 @@
 use crate::analysis::client_request::ClientRequest;
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
+use crate::explain::progress::Stall;
 use crate::explain::trace::MIN_STUCK_OPERATION_TIME;
 use crate::partitions::partition_changes;
 use record::{Focus, HistoryEntry};
@@ -31,6 +32,13 @@ impl Subject {
         let server = diagnosis.proof.first()?.server()?;
         let times: Vec<Duration> = diagnosis.proof.iter().map(|entry| entry.time()).collect();
         Subject::of_evidence(analysis, server, &times)
+    }
+
+    /// Returns the server that had to take the missing step, from the last step that was seen.
+    pub(super) fn of_stall(analysis: &Analysis<'_>, stall: &Stall) -> Option<Subject> {
+        let times = stall.evidence.iter().map(|citation| citation.time());
+        let times = Vec::from_iter(times.chain([analysis.end]));
+        Subject::of_evidence(analysis, stall.server?, &times)
     }
 
     /// Returns `server`, for the period in which the events at `times` prove a violation.

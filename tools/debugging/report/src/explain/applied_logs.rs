@@ -30,8 +30,8 @@ pub(crate) struct AppliedLogs<'a> {
     pub(crate) applies: Vec<Apply<'a>>,
     /// The snapshots that servers restored, in chronological order.
     restores: Vec<&'a ServiceEvent>,
-    /// The first command that a server applied out of log order.
-    pub(crate) first_out_of_order_apply: Option<OutOfOrderApply<'a>>,
+    /// The commands that servers seem to have applied out of log order, oldest first.
+    out_of_order_applies: Vec<OutOfOrderApply<'a>>,
     /// The first index at which two servers applied different commands.
     pub(crate) first_divergence: Option<Divergence<'a>>,
     /// Whether every snapshot appears in the recording. That is the case if the servers encode
@@ -76,18 +76,25 @@ impl<'a> AppliedLogs<'a> {
             |event: &ServiceEvent| event.is_encoding && !command_types.contains(event.type_name);
         let are_snapshots_visible =
             !has_snapshot_by(recording, Duration::MAX) || events.iter().any(is_snapshot_encoding);
-        let first_out_of_order_apply = unverified_steps
+        let mut out_of_order_applies: Vec<_> = unverified_steps
             .iter()
-            .find_map(|step| comparison.prove_out_of_order_apply(*step))
+            .filter_map(|step| comparison.prove_out_of_order_apply(*step))
             .filter(|jump| {
                 has_known_indexes(jump.command)
                     && match jump.origin {
                         Origin::Command(previous) => has_known_indexes(previous),
                         Origin::Start | Origin::Snapshot(_) => true,
                     }
-            });
+                    && recording.covers(Source::Conversions, jump.command.at)
+            })
+            .collect();
+        if !are_snapshots_visible {
+            let first_snapshot = out_of_order_applies
+                .partition_point(|jump| !has_snapshot_by(recording, jump.command.at));
+            out_of_order_applies.truncate(first_snapshot);
+        }
         let first_divergence = comparison.find_divergence();
-        let mut logs = AppliedLogs {
+        AppliedLogs {
             are_known_identical: !sent.copies.is_empty()
                 && !commands.is_empty()
                 && unverified_steps.is_empty()
@@ -96,18 +103,22 @@ impl<'a> AppliedLogs<'a> {
             applies: comparison.into_applies(),
             restores,
             are_snapshots_visible,
-            first_out_of_order_apply: first_out_of_order_apply.filter(|jump| {
-                are_snapshots_visible || !has_snapshot_by(recording, jump.command.at)
-            }),
+            out_of_order_applies,
             first_divergence: first_divergence
                 .filter(|pair| has_known_indexes(pair.first) && has_known_indexes(pair.second)),
             sent,
-        };
-        logs.first_out_of_order_apply = logs.first_out_of_order_apply.filter(|jump| {
-            logs.has_one_decoding_thread(recording, jump.command.server, jump.command.at)
-                && recording.covers(Source::Conversions, jump.command.at)
-        });
-        logs
+        }
+    }
+
+    /// Returns the first command that was applied out of log order and that satisfies `is_match`.
+    pub(crate) fn find_out_of_order_apply(
+        &self,
+        recording: &Recording,
+        is_match: impl Fn(&OutOfOrderApply<'a>) -> bool,
+    ) -> Option<OutOfOrderApply<'a>> {
+        let jump = self.out_of_order_applies.iter().copied().find(is_match)?;
+        self.has_one_decoding_thread(recording, jump.command.server, jump.command.at)
+            .then_some(jump)
     }
 
     /// Whether at most one thread decodes the commands of the incarnation of `server` that runs at

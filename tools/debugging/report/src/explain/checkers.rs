@@ -3,6 +3,9 @@
 //! A wrong diagnosis is worse than none. A checker therefore reports a bug only if no correct
 //! solution could have sent the same messages, however its threads were stalled. The module
 //! `analysis::facts` explains how much a message proves.
+//!
+//! If a test waited in vain, `progress` first finds the step that did not happen. Only the checkers
+//! for that step run, and each must say more than that the step is missing.
 
 mod applied_order;
 mod applies;
@@ -10,7 +13,7 @@ mod catch_up;
 mod clerks;
 mod duplicates;
 mod election_pace;
-mod elections;
+pub(super) mod elections;
 mod heartbeats;
 mod log_safety;
 mod missing_elections;
@@ -25,8 +28,9 @@ mod stuck_handlers;
 mod terms;
 #[cfg(test)]
 mod tests;
-mod thresholds;
+pub(super) mod thresholds;
 
+use super::progress::{Stall, Step, find_stall};
 use super::service_analysis::ServiceAnalysis;
 use super::unrelated::{ended_before_failed_wait, is_unrelated};
 use crate::analysis::checker::{Checker, best_diagnosis, checkers};
@@ -49,13 +53,15 @@ const HEURISTIC_CHECKERS: &[Checker] = checkers! {
         "A running server's term decreases, for example on InstallSnapshot.",
     terms::find_start_without_election:
         "`start` accepts a command on a server that is not the leader.",
+    replication::find_wrong_start_index:
+        "A command is applied at a different index than `start` returned.",
     applies::find_out_of_order_apply:
         "A server applies entries out of order, or applies one twice.",
     log_safety::find_rejected_matching_append:
         "A follower rejects AppendEntries although it had the entry at prevLogIndex.",
 };
 
-/// Checkers for the failures of Lab 3, in order of priority.
+/// Checkers for the wrong results of Lab 3, in order of priority.
 const KEY_VALUE_CHECKERS: &[ServiceChecker] = checkers! {
     applied_order::find_diverging_logs:
         "Two key/value servers apply different commands at one index.",
@@ -75,19 +81,36 @@ const KEY_VALUE_CHECKERS: &[ServiceChecker] = checkers! {
         "A retried write is applied twice, because its ID changed or the server did not detect it.",
     missing_writes::find_get_missing_write:
         "A Get lacks a write, because its server was behind, read too early or lost the write.",
-    clerks::find_clerk_never_trying_leader:
-        "A clerk keeps retrying the same servers and never tries the leader.",
-    stuck_handlers::find_unanswered_applied_request:
-        "A handler keeps waiting after its server has applied the request.",
-    restores::find_stall_after_snapshot:
-        "A key/value server applies nothing after its Raft server acknowledged a snapshot.",
-    stuck_handlers::find_stuck_handler:
-        "A handler keeps waiting after its entry was committed or lost, or `start` refused it.",
 };
 
-/// Checkers for behavior that is safe, but that prevents elections or agreement if it persists.
-/// They are listed in order of priority.
-pub(crate) const LIVENESS_CHECKERS: &[Checker] = checkers! {
+/// Checkers for a request that gives the leader no command.
+const REQUEST_CHECKERS: &[ServiceChecker] = checkers! {
+    clerks::find_clerk_never_trying_leader:
+        "A clerk keeps retrying the same servers and never tries the leader.",
+    stuck_handlers::find_stuck_handler:
+        "A handler keeps waiting after its leader was replaced, or after `start` refused it.",
+};
+
+/// Checkers for a committed command that the service does not decode.
+const DECODING_CHECKERS: &[ServiceChecker] = checkers! {
+    restores::find_stall_after_snapshot:
+        "A key/value server applies nothing after its Raft server acknowledged a snapshot.",
+};
+
+/// Checkers for elections that no candidate wins.
+const ELECTION_CHECKERS: &[Checker] = checkers! {
+    elections::find_candidate_stuck_in_term:
+        "A candidate keeps requesting votes without starting a new term.",
+    elections::find_wrongly_denied_votes:
+        "A server denies its vote without a reason, term after term.",
+    split_votes::find_repeated_split_votes:
+        "Most servers become candidates at the same time, term after term.",
+    missing_elections::find_server_without_timeout:
+        "The server with the best log never times out.",
+};
+
+/// Checkers for terms that end too soon, or that a leader stays in for too long.
+const TERM_CHECKERS: &[Checker] = checkers! {
     elections::find_leader_ignoring_newer_term:
         "A leader does not step down after it sees a newer term.",
     election_pace::find_hasty_elections:
@@ -96,29 +119,20 @@ pub(crate) const LIVENESS_CHECKERS: &[Checker] = checkers! {
         "Followers start elections although heartbeats reach them.",
     election_pace::find_silent_leaders:
         "Leaders send no regular heartbeats, so their followers time out.",
-    replication::find_wrong_start_index:
-        "A command is applied at a different index than `start` returned.",
-    replication::find_missing_commit:
-        "A leader does not commit an entry from its term that a majority has, or tells no \
-         follower.",
-    replication::find_missing_apply:
-        "A server does not apply an entry that it knows is committed.",
-    elections::find_candidate_stuck_in_term:
-        "A candidate keeps requesting votes without starting a new term.",
+};
+
+/// Checkers for a server that sends nothing while it waits for a reply.
+const BLOCKING_CHECKERS: &[Checker] = checkers! {
     elections::find_sequential_rpcs:
         "A server waits for one reply before it sends the next request.",
     elections::find_servers_without_parallel_rpcs:
         "No server ever has two RPCs in flight, so one slow call blocks it.",
     heartbeats::find_heartbeats_behind_slow_call:
         "A leader sends a follower no heartbeats while one slow call to it is in flight.",
-    elections::find_winner_not_becoming_leader:
-        "Candidates keep winning elections, but none acts as leader.",
-    elections::find_wrongly_denied_votes:
-        "A server denies its vote without a reason, term after term.",
-    split_votes::find_repeated_split_votes:
-        "Most servers become candidates at the same time, term after term.",
-    missing_elections::find_server_without_timeout:
-        "There is no leader, and a server that is needed as a candidate never times out.",
+};
+
+/// Checkers for a follower that does not catch up with its leader.
+const CATCH_UP_CHECKERS: &[Checker] = checkers! {
     catch_up::find_follower_rejecting_matching_log:
         "A follower keeps rejecting AppendEntries although its log matches.",
     catch_up::find_rejection_after_snapshot:
@@ -131,22 +145,33 @@ pub(crate) const LIVENESS_CHECKERS: &[Checker] = checkers! {
         "A leader keeps sending the same AppendEntries, and the follower keeps rejecting it.",
     replication::find_slow_log_backtracking:
         "A leader backs up by only one entry per rejection.",
-    catch_up::find_stuck_follower:
-        "A follower never catches up, and the RPCs do not show which side is wrong.",
 };
+
+/// All checkers for behavior of Raft that is safe, but that can keep a step from happening.
+#[cfg(test)]
+pub(crate) const LIVENESS_CHECKERS: [&[Checker]; 4] = [
+    ELECTION_CHECKERS,
+    TERM_CHECKERS,
+    BLOCKING_CHECKERS,
+    CATCH_UP_CHECKERS,
+];
 
 /// What the checkers found in the recording of a failed test.
 pub(crate) struct Findings {
+    /// The first step that did not happen, if the test waited in vain.
+    pub(crate) stall: Option<Stall>,
     /// The best explanation of the failure.
     pub(crate) cause: Option<Diagnosis>,
-    /// The bugs in Raft that the failure is not about, in chronological order.
+    /// Whether `cause` says why there was too little progress, rather than which rule was broken.
+    pub(crate) is_cause_about_progress: bool,
+    /// The violations of Raft's rules that the failure is not about, in chronological order.
     pub(crate) unrelated: Vec<Diagnosis>,
 }
 
 /// Runs the checkers on a failed test.
 ///
-/// If `server_thread_failed` is set, the liveness checkers are skipped, because slow progress does
-/// not explain a panic in a server's thread.
+/// If `server_thread_failed` is set, progress is not examined, because a lack of it does not
+/// explain a panic in a server's thread.
 pub(crate) fn diagnose_failure(
     service: &ServiceAnalysis<'_, '_>,
     server_thread_failed: bool,
@@ -163,43 +188,69 @@ pub(crate) fn diagnose_failure(
             violation => violations.extend(violation),
         }
     }
+    unrelated.sort_by_key(Diagnosis::proved_at);
+    let violation = best_diagnosis(violations.into_iter()).map(|one| blame_raft(service, one));
+    // A failure without a focus may be the hunt's report of this very violation.
+    let is_harmless = |violation: &Diagnosis| {
+        violation.relevance == Relevance::Harmless && analysis.focus.is_some()
+    };
 
-    // Lab 2 has only one layer, so naming it would add nothing.
-    let blame_raft =
-        |diagnosis: Diagnosis| diagnosis.with_layer(service.has_service().then_some(Layer::Raft));
-    let is_about_server = matches!(analysis.focus, Some(Focus::Server(_)));
-    let mut other_explanation = || {
-        for checker in KEY_VALUE_CHECKERS {
-            if let Some(diagnosis) = checker.run(service) {
-                return Some(diagnosis);
-            }
+    let mut cause = violation.clone().filter(|one| !is_harmless(one));
+    if cause.is_none() {
+        cause = KEY_VALUE_CHECKERS.iter().find_map(|one| one.run(service));
+    }
+    let mut stall = None;
+    let mut is_cause_about_progress = false;
+    if !server_thread_failed {
+        stall = find_stall(service);
+        if cause.is_none() {
+            cause = explain_missing_step(service, &input, stall.as_ref().map(|stall| stall.step));
+            is_cause_about_progress = cause.is_some();
         }
-        if server_thread_failed {
-            return None;
-        }
-        for diagnosis in LIVENESS_CHECKERS.iter().filter_map(|one| one.run(&input)) {
-            let is_over = ended_before_failed_wait(service, &diagnosis)
-                || (is_about_server && is_unrelated(service, &diagnosis, false));
-            if !is_over {
-                return Some(blame_raft(diagnosis));
-            }
-            unrelated.push(diagnosis);
-        }
-        None
-    };
-    let mut cause = match best_diagnosis(violations.into_iter()) {
-        None => other_explanation(),
-        // A failure without a focus may be the hunt's report of this very violation.
-        Some(violation)
-            if violation.relevance == Relevance::Harmless && analysis.focus.is_some() =>
-        {
-            other_explanation().or(Some(blame_raft(violation)))
-        }
-        Some(violation) => Some(blame_raft(violation)),
-    };
+    }
+    let mut cause = cause.or(violation);
     if let Some(cause) = &mut cause {
         cause.assumptions = describe_assumptions(analysis.assumptions.iter().collect());
     }
-    unrelated.sort_by_key(Diagnosis::proved_at);
-    Findings { cause, unrelated }
+    Findings {
+        stall,
+        cause,
+        is_cause_about_progress,
+        unrelated,
+    }
+}
+
+/// Runs the checkers for the first `step` that did not happen. If every step did, it runs those
+/// for mistakes that only slow the servers down or make them change terms.
+fn explain_missing_step(
+    service: &ServiceAnalysis<'_, '_>,
+    input: &CheckerInput<'_, '_>,
+    step: Option<Step>,
+) -> Option<Diagnosis> {
+    let explain_service =
+        |checkers: &[ServiceChecker]| checkers.iter().find_map(|one| one.run(service));
+    let checkers: &[&[Checker]] = match step {
+        Some(Step::Start | Step::TakeCommand | Step::Apply | Step::Reply) => &[],
+        Some(Step::AskForVotes | Step::GetMajority | Step::ClaimToLead) => {
+            &[TERM_CHECKERS, BLOCKING_CHECKERS, ELECTION_CHECKERS]
+        }
+        Some(Step::SendAppendEntries | Step::Commit) => &[BLOCKING_CHECKERS],
+        Some(Step::SendEntry | Step::AcceptEntry) => &[BLOCKING_CHECKERS, CATCH_UP_CHECKERS],
+        Some(Step::KeepLeading) | None => &[TERM_CHECKERS, BLOCKING_CHECKERS, CATCH_UP_CHECKERS],
+        Some(Step::TakeRequest) => return explain_service(REQUEST_CHECKERS),
+        Some(Step::Decode) => return explain_service(DECODING_CHECKERS),
+    };
+    let is_about_server = matches!(service.focus, Some(Focus::Server(_)));
+    let is_over = |diagnosis: &Diagnosis| {
+        ended_before_failed_wait(service, diagnosis)
+            || (is_about_server && is_unrelated(service, diagnosis, false))
+    };
+    let checkers = checkers.iter().copied().flatten();
+    let mut diagnoses = checkers.filter_map(|checker| checker.run(input));
+    Some(blame_raft(service, diagnoses.find(|one| !is_over(one))?))
+}
+
+/// Lab 2 has only one layer, so naming it would add nothing.
+fn blame_raft(service: &ServiceAnalysis<'_, '_>, diagnosis: Diagnosis) -> Diagnosis {
+    diagnosis.with_layer(service.has_service().then_some(Layer::Raft))
 }

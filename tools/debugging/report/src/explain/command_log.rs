@@ -13,7 +13,7 @@ use std::iter;
 use std::time::Duration;
 
 /// How long a server can be the leader before a poll of `get_state` shows it.
-const MAX_ROLE_DELAY: Duration = Duration::from_millis(20);
+pub(super) const MAX_ROLE_DELAY: Duration = Duration::from_millis(20);
 
 /// The entry that a call of `start` added to a log, or may have added.
 #[derive(Clone, Copy)]
@@ -165,10 +165,6 @@ impl<'a> CommandLog<'a> {
             (Some((_, earlier)), _) if *earlier > term => Fate::Replaced,
             _ => Fate::Open,
         }
-    }
-
-    pub(crate) fn highest_applied_index(&self) -> Option<u64> {
-        self.applies.iter().filter_map(|apply| apply.index).max()
     }
 
     /// Returns the commands that `server` applied between its last start and `time`.

@@ -61,11 +61,35 @@ pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<
     Some(diagnosis)
 }
 
+/// Returns the command that was applied out of log order and that best explains the failure.
+///
+/// If a Get lacks the write at index 7, that is a jump over index 7, such as from 5 to 9. One on the
+/// server that answered the Get comes first, but a server may also have got its state in another's
+/// snapshot. A jump from 10 to 14 explains nothing, because that server had the write.
+pub(super) fn find_relevant_jump<'a>(
+    analysis: &ServiceAnalysis<'_, 'a>,
+) -> Option<OutOfOrderApply<'a>> {
+    let logs = analysis.applied_logs();
+    let trace = analysis.trace();
+    let missing_index = trace
+        .and_then(|trace| trace.write_with(WriteFault::Missing))
+        .and_then(|write| write.committed_entry(analysis.command_log())?.index);
+    let may_explain = |jump: &OutOfOrderApply<'_>| {
+        let is_repeat = jump.index <= jump.last_applied;
+        let skipped = jump.last_applied + 1..jump.index;
+        is_repeat || missing_index.is_none_or(|index| skipped.contains(&index))
+    };
+    let reader = trace.and_then(|trace| trace.wrong_get()?.final_attempt()?.request.server);
+    let is_on_reader = |jump: &OutOfOrderApply<'_>| Some(jump.command.server) == reader;
+    logs.find_out_of_order_apply(analysis, |jump| may_explain(jump) && is_on_reader(jump))
+        .or_else(|| logs.find_out_of_order_apply(analysis, may_explain))
+}
+
 /// Finds a key/value server that skipped entries, or that applied some again.
 pub(super) fn find_skipped_or_repeated_entry(
     analysis: &ServiceAnalysis<'_, '_>,
 ) -> Option<Diagnosis> {
-    let jump = analysis.applied_logs().first_out_of_order_apply?;
+    let jump = find_relevant_jump(analysis)?;
     Some(match jump.origin {
         Origin::Start => diagnose_skip_at_start(analysis, jump),
         Origin::Command(previous) => diagnose_out_of_order_apply(analysis, jump, previous),

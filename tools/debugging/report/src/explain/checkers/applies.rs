@@ -86,7 +86,7 @@ fn check_apply(
 
 /// Returns the highest index of a snapshot that `server` delivered during `period`, which is 0 if
 /// it delivered none. Returns `None` if that is unknown.
-pub(super) fn delivered_snapshot_index(
+fn delivered_snapshot_index(
     analysis: &Analysis<'_>,
     server: usize,
     period: RangeInclusive<Duration>,

@@ -9,7 +9,6 @@ use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use crate::analysis::running_max::RunningMax;
-use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -86,7 +85,7 @@ pub(super) fn find_leader_ignoring_newer_term(analysis: &Analysis<'_>) -> Option
 }
 
 /// Returns when the sender of `request` last sent a request with the same term.
-pub(super) fn last_request_in_term(analysis: &Analysis<'_>, request: &RaftRpc) -> Duration {
+fn last_request_in_term(analysis: &Analysis<'_>, request: &RaftRpc) -> Duration {
     let mut rpcs = analysis.rpcs.iter();
     let last = rpcs.rfind(|rpc| (rpc.from, rpc.term) == (request.from, request.term));
     last.unwrap_or(request).sent
@@ -158,7 +157,7 @@ type ElectionWins<'a> = BTreeMap<(usize, u64), &'a RaftRpc>;
 
 /// Returns the elections that were won. A reply counts as a vote if it satisfies `is_vote`, and
 /// each candidate is assumed to have voted for itself.
-fn find_election_wins<'a>(
+pub(crate) fn find_election_wins<'a>(
     analysis: &'a Analysis<'_>,
     is_vote: impl Fn(&RaftRpc) -> bool,
 ) -> ElectionWins<'a> {
@@ -311,86 +310,6 @@ fn diagnose_blocking_rpc(rpc: &RaftRpc, time: Duration) -> Diagnosis {
             "make each call on its own thread, without holding the lock, and act on each reply \
                as it arrives",
         )
-}
-
-/// Finds a series of candidates that each received a majority of votes but never acted as leader.
-pub(super) fn find_winner_not_becoming_leader(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    let rpcs = analysis.complete_rpcs()?;
-    // A leader that is cut off keeps sending requests, so only their terms matter.
-    let leader_requests = rpcs.iter().filter(|rpc| rpc.is_from_leader());
-    let last_leader_term = leader_requests.filter_map(|rpc| rpc.term).max();
-    let mut wins: Vec<&RaftRpc> = find_election_wins(analysis, |rpc| rpc.is_granted == Some(true))
-        .into_values()
-        .collect();
-    wins.sort_by_key(|win| win.ended);
-    wins.retain(|win| win.term > last_leader_term);
-    let seen_terms = LazyCell::new(|| collect_seen_terms(analysis));
-    wins.retain(|win| had_time_to_lead(analysis, win, &seen_terms[win.from]));
-    // Start at a reply that has a term, so that the diagnosis can show whether that term is stale.
-    let first_with_term = wins
-        .iter()
-        .position(|win| win.reply_term.is_some())
-        .unwrap_or(0);
-    let wins = &wins[first_with_term..];
-    let first = *wins.first()?;
-    let last = *wins.last()?;
-    // A thread may stall before it counts a vote, but not in this many terms.
-    if wins.len() < MIN_REPEATED_ROUNDS || last.ended? < first.ended? + MAX_REACTION_TIME {
-        return None;
-    }
-
-    let from = first.from;
-    let summary = format!(
-        "no leader. Server {from} got a majority of votes in term {}, but sent no AppendEntries \
-         in it.",
-        first.term?
-    );
-    let rule = "a candidate becomes leader once a majority, including itself, has voted for it \
-                (section 5.2)";
-    let diagnosis = Diagnosis::new(summary, rule)
-        .with_offender(from)
-        .with_cause(first.cite_result())
-        .with_evidence(last.cite_result())
-        .note(format!(
-            "the same happened to a candidate in at least {} more elections",
-            wins.len() - 1
-        ));
-    if let Some(stale_term) = first.reply_term
-        && wins.iter().all(|win| win.reply_term < win.term)
-    {
-        let diagnosis = diagnosis
-            .note(format!("the voter's reply had the old term {stale_term}"))
-            .help(
-                "in RequestVote, adopt the candidate's term if it is newer, before you fill in \
-                 the reply",
-            );
-        return Some(diagnosis);
-    }
-    Some(diagnosis)
-}
-
-/// Returns, for each server, the terms in the RPCs that it sent or received.
-fn collect_seen_terms(analysis: &Analysis<'_>) -> Vec<RunningMax<u64>> {
-    let mut terms = vec![Vec::new(); analysis.servers.count];
-    for rpc in &analysis.rpcs {
-        if let Some(term) = rpc.term.max(rpc.reply_term) {
-            terms[rpc.from].push((rpc.sent, term));
-            terms[rpc.to].extend(rpc.arrived.map(|at| (at, term)));
-        }
-    }
-    terms.into_iter().map(RunningMax::new).collect()
-}
-
-/// Whether the candidate that won with the vote in `win` neither crashed nor saw a newer term
-/// before its first heartbeat was due.
-fn had_time_to_lead(analysis: &Analysis<'_>, win: &RaftRpc, seen_terms: &RunningMax<u64>) -> bool {
-    let Some(won_at) = win.ended else {
-        return false;
-    };
-    let winner = win.from;
-    let deadline = won_at + MAX_HEARTBEAT_INTERVAL;
-    analysis.incarnations.running_at(winner, deadline) == win.sender_incarnation
-        && seen_terms.by(deadline) <= win.term
 }
 
 /// The term and index of a log's last entry. The derived order is the paper's "more up-to-date".

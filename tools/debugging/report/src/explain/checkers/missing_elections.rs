@@ -1,28 +1,17 @@
 //! A checker for a cluster that stays without a leader because an election timer never fires.
 
+use super::thresholds::MAX_ELECTION_TIMEOUT;
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
 use record::CommandStage;
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// No election timeout is this long, because the tests allow only five seconds for an election
-/// that may take several rounds.
-const MAX_ELECTION_TIMEOUT: Duration = Duration::from_millis(3500);
-
-/// Finds a server that does not time out, although no other server can become the leader.
-///
-/// That is the case if its log is more up to date than that of every candidate, or if there are no
-/// candidates.
+/// Finds a server that does not time out, although its log is more up to date than that of every
+/// candidate, so that no other server can become the leader.
 pub(super) fn find_server_without_timeout(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    let rpcs = analysis.complete_rpcs()?;
-    let since = analysis.end.checked_sub(MAX_ELECTION_TIMEOUT)?;
-    let has_elections = rpcs.iter().any(|rpc| rpc.kind == RpcKind::Vote);
-    if !has_elections || may_have_had_leader_since(analysis, since) {
-        return None;
-    }
+    analysis.complete_rpcs()?;
     (0..analysis.servers.count)
         .find_map(|server| diagnose_idle_server(analysis, server))
         .map(|diagnosis| diagnosis.lasting_until(analysis.end))
@@ -39,42 +28,38 @@ fn diagnose_idle_server(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
         .max_by_key(|(time, _)| *time);
     let idle_since = last_reset.map_or(start_time, |(time, _)| time);
     let idle_time = analysis.end.checked_sub(idle_since)?;
+    if idle_time < MAX_ELECTION_TIMEOUT {
+        return None;
+    }
     let has_blocked_handler = rpcs.iter().any(|rpc| {
         rpc.to == server
             && rpc.answered.is_none()
             && rpc.arrived >= Some(start_time)
             && rpc.has_arrived_by(analysis.end - MAX_ELECTION_TIMEOUT / 2)
     });
-    if idle_time < MAX_ELECTION_TIMEOUT
-        || has_blocked_handler
-        || may_still_lead(rpcs, server, start_time)
-    {
+    if has_blocked_handler || may_still_lead(rpcs, server, start_time) {
         return None;
     }
 
-    let is_recent_vote = |rpc: &&RaftRpc| {
+    let is_recent_denial = |rpc: &&RaftRpc| {
         matches!(rpc.kind, RpcKind::Vote | RpcKind::PreVote)
             && rpc.arrived > Some(analysis.end - MAX_ELECTION_TIMEOUT)
+            && rpc.to == server
+            && rpc.is_granted == Some(false)
     };
-    let recent_votes: Vec<&RaftRpc> = rpcs.iter().filter(is_recent_vote).collect();
-    let denied: Vec<&RaftRpc> = recent_votes
-        .iter()
-        .copied()
-        .filter(|rpc| rpc.to == server && rpc.is_granted == Some(false))
-        .collect();
+    let denied: Vec<&RaftRpc> = rpcs.iter().filter(is_recent_denial).collect();
+    let last_denial = denied.last()?;
     let own_last_entry = newest_known_entry(analysis, server);
     let has_worse_log = |rpc: &&RaftRpc| {
         let last_entry = rpc.index_term.zip(rpc.index);
         last_entry.is_some() && last_entry < own_last_entry
     };
-    let has_best_log = !denied.is_empty() && denied.iter().all(has_worse_log);
-    if !has_best_log && !recent_votes.is_empty() {
+    if !denied.iter().all(has_worse_log) {
         return None;
     }
 
     let summary = format!(
-        "no timeout. Server {server} requested no votes for {:.1} s, and in the end no leader \
-         had a majority.",
+        "no timeout. Server {server} requested no votes for {:.1} s, although it had the best log.",
         idle_time.as_secs_f64()
     );
     let rule =
@@ -93,17 +78,12 @@ fn diagnose_idle_server(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
             )
         }
     };
-    let mut diagnosis = Diagnosis::new(summary, rule)
+    let diagnosis = Diagnosis::new(summary, rule)
         .with_offender(server)
-        .with_cause(cause);
-    if let Some(last) = denied.last() {
-        diagnosis = diagnosis.with_evidence(last.cite_reply()).note(
-            "its log is ahead of the candidates' logs, so it has to become one itself".into(),
-        );
-    }
-    let diagnosis = diagnosis
-        .help_if(
-            has_best_log,
+        .with_cause(cause)
+        .with_evidence(last_denial.cite_reply())
+        .note("its log is ahead of the candidates' logs, so it has to become one itself".into())
+        .help(
             "reset the election timer when you grant a vote, but not when you deny one, even if \
              its term is newer",
         )
@@ -121,19 +101,6 @@ fn diagnose_idle_server(analysis: &Analysis<'_>, server: usize) -> Option<Diagno
         )
         .help("check that the thread with the election timer is neither blocked nor finished");
     Some(diagnosis)
-}
-
-/// Whether the requests of some leader have reached a majority since `time`.
-fn may_have_had_leader_since(analysis: &Analysis<'_>, time: Duration) -> bool {
-    let mut followers: BTreeMap<usize, BTreeSet<usize>> = BTreeMap::new();
-    for rpc in &analysis.rpcs {
-        if rpc.is_from_leader() && rpc.arrived >= Some(time) {
-            followers.entry(rpc.from).or_default().insert(rpc.to);
-        }
-    }
-    followers
-        .values()
-        .any(|followers| analysis.is_majority(followers.len() + 1))
 }
 
 /// If `rpc` gave `server` a reason to reset its election timer, returns the time of that.

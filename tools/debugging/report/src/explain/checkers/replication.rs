@@ -1,20 +1,15 @@
-//! Checkers for liveness bugs that keep entries from being replicated, committed or applied.
+//! Checkers for liveness bugs that keep entries from being replicated, and for a wrong index.
 
-use super::applies::delivered_snapshot_index;
 use super::catch_up::{count_streak, diagnose_wrong_rejection, may_have_prev_entry};
-use super::elections::last_request_in_term;
 use super::thresholds::{
-    MAX_HEARTBEAT_INTERVAL, MAX_REACTION_TIME, MAX_REJECTION_AGE, MIN_REPEATED_REJECTIONS,
-    MIN_REPEATED_ROUNDS,
+    MAX_REACTION_TIME, MAX_REJECTION_AGE, MIN_REPEATED_REJECTIONS, MIN_REPEATED_ROUNDS,
 };
-use crate::analysis::citation::{CitableRpc, Citation, Entry, RpcStage};
+use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::coverage::{Source, TEST_START};
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::{RaftRpc, RpcKind};
-use crate::analysis::text::format_time;
 use record::{CommandEvent, CommandStage};
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -267,11 +262,13 @@ fn add_last_next_index_advance(
 }
 
 /// Finds a leader that lost seconds by decrementing `nextIndex` by only one per rejection.
+///
+/// Only each new lowest `prevLogIndex` counts, because a lost reply makes the leader repeat a
+/// request, and a late one may send it back up. So 9, 9, 8, 7, 8, 7, 6 is three single steps.
 pub(super) fn find_slow_log_backtracking(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     rejection_streaks(analysis).find_map(|mut streak| {
         let rejections = streak.clone();
-        // The leader repeats a request if its reply is late or lost.
-        streak.dedup_by_key(|rejection| rejection.index);
+        streak.dedup_by(|next, lowest| next.index >= lowest.index);
         let single_steps = streak
             .chunk_by(|one, next| one.index == next.index.map(|index| index + 1))
             .max_by_key(|steps| steps.len())?;
@@ -309,325 +306,6 @@ pub(super) fn find_slow_log_backtracking(analysis: &Analysis<'_>) -> Option<Diag
             );
         Some(diagnosis)
     })
-}
-
-/// The two points in an AppendEntries RPC at which [`find_missing_commit`] looks at the leader.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum AppendPhase {
-    /// The leader must have processed the successful reply by now.
-    ReplyProcessed,
-    /// The leader sent the request.
-    RequestSent,
-}
-
-/// The replication progress that a leader must know about in its term.
-#[derive(Default)]
-struct LeaderProgress<'a> {
-    /// A lower bound for the `matchIndex` of each follower.
-    match_indexes: BTreeMap<usize, u64>,
-    /// The last reply before the streak that raised the index that a majority is known to have.
-    deciding_reply: Option<&'a RaftRpc>,
-    /// The current streak of requests whose commit index was too low.
-    lagging_requests: Vec<&'a RaftRpc>,
-}
-
-/// Finds a leader that does not advance its commit index although a majority has confirmed an entry
-/// from its term.
-pub(super) fn find_missing_commit(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    let mut events = Vec::new();
-    for rpc in &analysis.rpcs {
-        if rpc.kind != RpcKind::Append || rpc.sender_incarnation.is_none() {
-            continue;
-        }
-        events.push((rpc.sent, AppendPhase::RequestSent, rpc));
-        if let Some(ended) = rpc.ended
-            && rpc.has_reply
-            && rpc.confirmed_index().is_some()
-        {
-            events.push((ended + MAX_REACTION_TIME, AppendPhase::ReplyProcessed, rpc));
-        }
-    }
-    events.sort_by_key(|(at, phase, _)| (*at, *phase));
-
-    let mut leaders: BTreeMap<(usize, u64), LeaderProgress<'_>> = BTreeMap::new();
-    for (_, phase, rpc) in events {
-        let Some(term) = rpc.term else {
-            continue;
-        };
-        let progress = leaders.entry((rpc.from, term)).or_default();
-        match phase {
-            AppendPhase::ReplyProcessed => progress.track_reply(analysis, rpc),
-            AppendPhase::RequestSent => {
-                if let Some(diagnosis) = progress.track_sent_commit_index(analysis, rpc) {
-                    return Some(diagnosis.lasting_until(last_request_in_term(analysis, rpc)));
-                }
-            }
-        }
-    }
-    None
-}
-
-impl<'a> LeaderProgress<'a> {
-    fn track_reply(&mut self, analysis: &Analysis<'_>, rpc: &'a RaftRpc) {
-        let previous = self.majority_index(analysis);
-        let match_index = self.match_indexes.entry(rpc.to).or_default();
-        *match_index = rpc.confirmed_index().unwrap_or(0).max(*match_index);
-        if self.lagging_requests.is_empty() && self.majority_index(analysis) > previous {
-            self.deciding_reply = Some(rpc);
-        }
-    }
-
-    /// Returns the last index that a majority is known to have, counting the leader.
-    fn majority_index(&self, analysis: &Analysis<'_>) -> Option<u64> {
-        let mut descending: Vec<u64> = self.match_indexes.values().copied().collect();
-        descending.sort_unstable_by_key(|index| Reverse(*index));
-        let followers_needed = analysis.servers.count / 2;
-        descending.get(followers_needed.checked_sub(1)?).copied()
-    }
-
-    /// Updates `lagging_requests` for a new request, and returns a diagnosis if the streak is now
-    /// too long.
-    fn track_sent_commit_index(
-        &mut self,
-        analysis: &Analysis<'_>,
-        rpc: &'a RaftRpc,
-    ) -> Option<Diagnosis> {
-        let index = self.majority_index(analysis)?;
-        // A leader may cap the commit index that it sends at the entries that the follower has.
-        if rpc.last_index() < Some(index)
-            || self.match_indexes.get(&rpc.to) < Some(&index)
-            || analysis.sender_entry_term(rpc, index) != rpc.term
-        {
-            return None;
-        }
-        self.lagging_requests.push(rpc);
-        if rpc.commit? >= index {
-            self.lagging_requests.clear();
-            return None;
-        }
-        // The streak must span some time. After the whole machine has stalled, outdated requests
-        // are sent in a single burst.
-        let first = self.lagging_requests[0];
-        if self.lagging_requests.len() < MIN_REPEATED_ROUNDS
-            || rpc.sent < first.sent + MAX_HEARTBEAT_INTERVAL
-        {
-            return None;
-        }
-        let leader = rpc.from;
-        if let Some(diagnosis) = check_commit_index_was_sent(analysis, first) {
-            return Some(diagnosis.with_cause(first.cite_request()));
-        }
-        if !analysis.covers(Source::Commands, TEST_START) {
-            return None;
-        }
-        let summary = format!(
-            "missing commit. Leader {leader} kept leaderCommit below an entry that a majority had."
-        );
-        let rule = "a leader commits an entry from its term once a majority has it (Figure 2, \
-                    Leaders)";
-        let replicas = format!(
-            "counting the leader, at least {} of the {} servers had entry {index} over a \
-             second earlier",
-            analysis.servers.count / 2 + 1,
-            analysis.servers.count
-        );
-        let diagnosis = Diagnosis::new(summary, rule)
-            .with_offender(leader)
-            .with_cause(first.cite_request())
-            .with_context(self.deciding_reply.map(RaftRpc::cite_result))
-            .note(replicas)
-            .help(
-                "after each successful reply, update matchIndex, and commit the last entry of the \
-                 current term that a majority has, including the leader",
-            );
-        Some(diagnosis)
-    }
-}
-
-/// Returns a diagnosis without a cause if the sender of `rpc` had applied an entry beyond the
-/// commit index in it. That proves that the sender had committed the entry.
-fn check_commit_index_was_sent(analysis: &Analysis<'_>, rpc: &RaftRpc) -> Option<Diagnosis> {
-    let leader = rpc.from;
-    let sent_index = rpc.commit?;
-    let start_time = analysis
-        .incarnations
-        .start_time(leader, rpc.sender_incarnation?);
-    let apply = analysis.servers.marks.iter().find(|event| {
-        event.is_applied()
-            && event.server == leader
-            && event.index > sent_index
-            && (start_time..rpc.sent).contains(&event.at)
-    })?;
-    let summary =
-        format!("outdated leaderCommit. Leader {leader} did not send its current commit index.");
-    let rule = "leaderCommit is the leader's commitIndex (Figure 2, AppendEntries RPC)";
-    let diagnosis = Diagnosis::new(summary, rule)
-        .with_offender(leader)
-        .with_evidence(Citation::of_command(apply))
-        .help("set leaderCommit to commitIndex in every AppendEntries, even a heartbeat");
-    Some(diagnosis)
-}
-
-/// Finds a server that has a command and knows that it is committed, but never applies it.
-pub(super) fn find_missing_apply(analysis: &Analysis<'_>) -> Option<Diagnosis> {
-    // A missing request may have shown a blank entry that the service's indexes do not count.
-    if !analysis.covers(Source::Commands, TEST_START)
-        || !analysis.covers(Source::Entries, TEST_START)
-        || !analysis.indexes_match_tests()
-    {
-        return None;
-    }
-    (0..analysis.servers.count)
-        .find_map(|server| check_server_applies(analysis, server))
-        .map(|diagnosis| diagnosis.lasting_until(analysis.end))
-}
-
-/// Returns a diagnosis if the last incarnation of `server` should have applied another command.
-fn check_server_applies(analysis: &Analysis<'_>, server: usize) -> Option<Diagnosis> {
-    let commands = &analysis.servers.marks;
-    let incarnation = analysis.incarnations.running_at(server, analysis.end)?;
-    let start_time = analysis.incarnations.start_time(server, incarnation);
-    let applies = || {
-        commands
-            .iter()
-            .filter(|event| event.is_applied() && event.server == server)
-    };
-    let recent_applies = applies().filter(|apply| apply.at >= start_time);
-    let saves = &analysis.servers.snapshot_saves;
-    let may_have_snapshot = !analysis.covers(Source::Snapshots, TEST_START)
-        || saves.iter().any(|save| save.server == server);
-    let last_applied = match recent_applies.map(|apply| apply.index).max() {
-        Some(index) => index,
-        // A restarted server continues after its snapshot, whose index is not recorded.
-        None if may_have_snapshot => return None,
-        None => 0,
-    };
-    let in_snapshot = delivered_snapshot_index(analysis, server, start_time..=analysis.end)?;
-    let index = commands
-        .iter()
-        .map(|event| event.index)
-        .filter(|index| *index > last_applied.max(in_snapshot))
-        .min()?;
-    let cause = find_proof_of_known_commit(analysis, server, incarnation, index)?;
-
-    // The entry's turn comes only after the server has worked through the earlier ones.
-    let due_since = applies().map(|apply| apply.at).fold(cause.time(), Ord::max);
-    // A paused server cannot apply anything, so it must have sent a message much later.
-    let is_active_later = analysis.rpcs.iter().any(|rpc| {
-        let deadline = due_since + MAX_REACTION_TIME;
-        if rpc.from == server {
-            rpc.sent >= deadline
-        } else {
-            rpc.to == server && rpc.answered >= Some(deadline)
-        }
-    });
-    // Entries in a snapshot are not applied one by one.
-    let delivers_entry_in_snapshot =
-        |rpc: &RaftRpc| rpc.is_snapshot_for(server) && rpc.index >= Some(index);
-    let starts = StartedCommands::new(analysis);
-    if !is_active_later
-        || analysis.rpcs.iter().any(delivers_entry_in_snapshot)
-        || applies().any(|apply| starts.find_mismatched(apply).is_some())
-    {
-        return None;
-    }
-
-    let has_any_apply = commands.iter().any(CommandEvent::is_applied);
-    let period = if incarnation > 0 {
-        " after its restart"
-    } else {
-        ""
-    };
-    let summary =
-        format!("missing apply. Server {server} never applied committed entry {index}{period}.");
-    let rule = "a server applies every entry up to commitIndex (Figure 2, All Servers)";
-    let symptom = if has_any_apply {
-        "it had not applied the entry"
-    } else {
-        "no server had applied anything"
-    };
-    let diagnosis = Diagnosis::new(summary, rule)
-        .with_offender(server)
-        .help_if(
-            has_any_apply && matches!(cause.entry(), Entry::Rpc(_, RpcStage::ReplySent)),
-            "on every AppendEntries that you accept, even a heartbeat, raise commitIndex to \
-             leaderCommit, but no further than prevLogIndex plus the number of entries",
-        )
-        .help_if(
-            has_any_apply,
-            "wake the applier whenever commitIndex advances, and check its condition under the \
-             lock that it waits with",
-        )
-        .help_if(
-            !has_any_apply,
-            "send each committed entry on the apply channel, with its `command_index`, and with \
-             `command_valid` set to true",
-        )
-        .with_cause(cause)
-        .note(format!("{symptom} by {}", format_time(analysis.end)));
-    Some(diagnosis)
-}
-
-/// Returns the first event that shows that an incarnation of `server` had the command at `index`
-/// and knew that it was committed.
-fn find_proof_of_known_commit(
-    analysis: &Analysis<'_>,
-    server: usize,
-    incarnation: usize,
-    index: u64,
-) -> Option<Citation> {
-    // The entry must be a command. Applying a new leader's no-op entry is not recorded.
-    let commands: Vec<&CommandEvent> = analysis
-        .servers
-        .marks
-        .iter()
-        .filter(|event| event.index == index)
-        .collect();
-    let commits_command = |rpc: &RaftRpc| {
-        rpc.commit >= Some(index)
-            && commands.iter().any(|event| match event.step {
-                CommandStage::Applied => true,
-                CommandStage::Started(term) => analysis.sender_entry_term(rpc, index) == Some(term),
-            })
-    };
-    let appends = || {
-        analysis
-            .rpcs
-            .iter()
-            .filter(|rpc| rpc.kind == RpcKind::Append)
-    };
-    let handled_appends = || {
-        appends().filter(|rpc| rpc.to == server && rpc.receiver_incarnation == Some(incarnation))
-    };
-
-    let mut first_confirmed_by_term = BTreeMap::new();
-    for rpc in handled_appends().filter(|rpc| rpc.confirmed_index() >= Some(index)) {
-        first_confirmed_by_term
-            .entry(rpc.term)
-            .or_insert(rpc.answered);
-    }
-    let as_follower = handled_appends().find(|rpc| {
-        rpc.is_accepted()
-            && commits_command(rpc)
-            // A follower commits only up to the request's last entry (Figure 2, step 5).
-            && rpc.last_index().is_none_or(|last| last >= index)
-            && first_confirmed_by_term
-                .get(&rpc.term)
-                .is_some_and(|since| *since <= rpc.answered)
-    });
-    let as_leader = appends().find(|rpc| {
-        rpc.from == server && rpc.sender_incarnation == Some(incarnation) && commits_command(rpc)
-    });
-
-    let events = [
-        as_follower.map(RaftRpc::cite_reply),
-        as_leader.map(|rpc| rpc.cite_request()),
-    ];
-    let earliest = events
-        .into_iter()
-        .flatten()
-        .min_by_key(|event| event.time())?;
-    Some(earliest.with_index(index))
 }
 
 /// The test's calls of `start`, by command and in chronological order.

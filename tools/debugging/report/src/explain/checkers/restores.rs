@@ -1,6 +1,6 @@
 //! Checkers for a snapshot that Raft acknowledged, but that the service never restored.
 
-use super::applied_order::diagnose_snapshot_gap;
+use super::applied_order::{diagnose_snapshot_gap, find_relevant_jump};
 use super::service_evidence::{
     CONSECUTIVE_ENTRIES_HELP, EITHER_LAYER_NOTE, EVERY_ENTRY_HELP, STATE_MACHINE_RULE,
     UNDECODED_ENTRY_NOTE, is_stuck_since,
@@ -22,7 +22,7 @@ const RESTORE_RULE: &str =
 
 /// Finds a service that skipped the entries in an acknowledged snapshot without restoring it.
 pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
-    let jump = analysis.applied_logs().first_out_of_order_apply?;
+    let jump = find_relevant_jump(analysis)?;
     let ServiceEvent { server, at, .. } = *jump.command;
     let started = analysis.incarnation_start_time(server, at)?;
     let snapshot = acknowledged_snapshots(analysis, server, started).rfind(|rpc| {

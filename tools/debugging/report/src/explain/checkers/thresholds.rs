@@ -19,7 +19,11 @@ pub(super) const MIN_REPEATED_ROUNDS: usize = 6;
 
 /// How long a correct server may take to act on a message, or to send one that it has prepared.
 /// This must be longer than any stall that the hunt injects.
-pub(super) const MAX_REACTION_TIME: Duration = Duration::from_millis(1200);
+pub(crate) const MAX_REACTION_TIME: Duration = Duration::from_millis(1200);
 
 /// An upper bound for the time between two heartbeats. Leaders send about ten per second.
-pub(super) const MAX_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(250);
+pub(crate) const MAX_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(250);
+
+/// No election timeout is this long, because the tests allow only five seconds for an election
+/// that may take several rounds.
+pub(crate) const MAX_ELECTION_TIMEOUT: Duration = Duration::from_millis(3500);

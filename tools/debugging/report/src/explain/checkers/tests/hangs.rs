@@ -16,7 +16,9 @@ fn trace_is_shown_whatever_the_diagnosis_is() {
     let no_leader = "10 put x -; 12*40+10 ask 1 5 refused".to_string();
     let open_entry = format!("{PENDING_PUT}; 12 ask 1 5 no; 29990 1>0 append 2 0/0 yes");
     let bug_in_raft = format!("{no_leader}; 100*30+10 0>1 vote 4++ 0/0 no");
-    for (script, has_evidence) in [(no_leader, false), (open_entry, false), (bug_in_raft, true)] {
+    let decoded =
+        format!("{PENDING_PUT}; 12 ask 1 5 no; 13 1>0 append 2 0/0 [2:x] yes; 21 executes 1 x");
+    for (script, has_evidence) in [(decoded, false), (open_entry, true), (bug_in_raft, true)] {
         let recording = record_failure(&script);
         let analysis = Analysis::new(&recording);
         let trace = format_trace(&analysis);
@@ -47,15 +49,14 @@ fn clerk_that_fails_without_a_long_wait_is_not_blamed_on_a_server() {
 
 #[test]
 fn handler_that_waits_for_a_lock_is_not_blamed() {
-    let steps = "12 ask 1 5 no; 13 1>0 append 2 0/0 [2:x] yes; 20 1>0 append 2 1/2 c1 yes";
-    for later_steps in ["", "; 21 executes 1 x"] {
-        let mut recording = record_failure(&format!("{PENDING_PUT}; {steps}{later_steps}"));
-        for (servers, is_blamed) in [(vec![0], true), (vec![1], false)] {
-            recording.set_locked_out_handlers(servers);
-            let diagnosis = event_history(&Analysis::new(&recording), false).diagnosis;
-            let is_stuck = diagnosis.is_some_and(|one| one.summary.starts_with("stuck handler"));
-            assert_eq!(is_stuck, is_blamed, "{later_steps}");
-        }
+    let new_leader = "15 0>2 vote 3 0/0 yes; 20 0>1 append 3 0/0 yes";
+    let script = format!("{PENDING_PUT}; 12 ask 1 5 no; {new_leader}");
+    let mut recording = record_failure(&script);
+    for (servers, is_blamed) in [(vec![0], true), (vec![1], false)] {
+        recording.set_locked_out_handlers(servers);
+        let diagnosis = event_history(&Analysis::new(&recording), false).diagnosis;
+        let is_stuck = diagnosis.is_some_and(|one| one.summary.starts_with("stuck handler"));
+        assert_eq!(is_stuck, is_blamed);
     }
 }
 
