@@ -55,10 +55,10 @@ pub enum FailureKind {
     Unreported,
 }
 
-/// A diagnosis in its final wording.
+/// A diagnosis or a missing step in its final wording.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Explanation {
-    /// The line that follows "Why: ".
+    /// The text that follows "Why: " or "Progress: ".
     pub summary: String,
     /// The indented lines below it, such as the rule and the help.
     pub body: String,
@@ -118,9 +118,9 @@ pub struct Failure {
     pub kind: FailureKind,
     /// One line that says what went wrong.
     pub headline: String,
-    /// Where progress stopped, if the test waited in vain. It has a help if there is no diagnosis.
-    #[serde(default)]
-    pub progress: String,
+    /// Where progress stopped, if the test waited in vain. Its body is the help for that step, or
+    /// is empty if there is a diagnosis.
+    pub progress: Option<Explanation>,
     /// The cause, if it is known.
     pub diagnosis: Option<Explanation>,
     /// Further facts from the test, and the backtrace.
@@ -230,12 +230,13 @@ impl Failure {
         if self.diagnosis.is_none() {
             self.set_diagnosis(history.diagnosis.as_ref());
         }
-        if let Some(stall) = &history.stall {
-            self.progress = wrap_line(PROGRESS_PREFIX, &stall.sentence);
-            if self.diagnosis.is_none() {
-                self.progress += &format!("\n{}", wrap_line(HELP_PREFIX, stall.step.help()));
-            }
-        }
+        self.progress = history.stall.as_ref().map(|stall| Explanation {
+            summary: stall.sentence.clone(),
+            body: match self.diagnosis {
+                Some(_) => String::new(),
+                None => wrap_line(HELP_PREFIX, stall.step.help()),
+            },
+        });
         if !history.shows_naming_advice {
             self.appendix = join_parts(&[&self.appendix, &history.naming_advice]);
         }
@@ -251,20 +252,30 @@ impl Failure {
         }
     }
 
-    /// Returns the headline and the summary of the diagnosis. For a timeout with a diagnosis, the
+    /// Returns the headline and the [reason](Self::reason). For a timeout with a diagnosis, the
     /// headline adds nothing and is left out.
     pub fn summary(&self) -> String {
         match (&self.diagnosis, self.kind) {
-            (Some(_), FailureKind::Timeout) => self.why_line(),
-            _ => join_parts(&[&self.headline, &self.why_line()]),
+            (Some(_), FailureKind::Timeout) => self.reason(),
+            _ => join_parts(&[&self.headline, &self.reason()]),
+        }
+    }
+
+    /// Returns the first line of the diagnosis, or else the line that says where progress stopped.
+    /// It is empty if there is neither.
+    pub fn reason(&self) -> String {
+        match (&self.diagnosis, &self.progress) {
+            (Some(diagnosis), _) => format!("{DIAGNOSIS_PREFIX}{}", diagnosis.summary),
+            (None, Some(progress)) => format!("{PROGRESS_PREFIX}{}", progress.summary),
+            (None, None) => String::new(),
         }
     }
 
     /// Returns every part of the message in order, for a caller that limits their length.
     pub fn parts_mut(&mut self) -> Vec<&mut String> {
-        let mut parts = vec![&mut self.headline, &mut self.progress];
-        if let Some(diagnosis) = &mut self.diagnosis {
-            parts.extend([&mut diagnosis.summary, &mut diagnosis.body]);
+        let mut parts = vec![&mut self.headline];
+        for one in self.progress.iter_mut().chain(&mut self.diagnosis) {
+            parts.extend([&mut one.summary, &mut one.body]);
         }
         parts.extend([
             &mut self.details,
@@ -274,19 +285,18 @@ impl Failure {
         ]);
         parts
     }
-
-    fn why_line(&self) -> String {
-        match &self.diagnosis {
-            Some(diagnosis) => format!("{DIAGNOSIS_PREFIX}{}", diagnosis.summary),
-            None => String::new(),
-        }
-    }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let body = self.diagnosis.as_ref().map_or("", |one| &one.body);
-        let explanation = join_parts(&[&self.progress, &self.why_line(), body]);
+        let mut explanation = String::new();
+        if let Some(progress) = &self.progress {
+            let sentence = wrap_line(PROGRESS_PREFIX, &progress.summary);
+            explanation = join_parts(&[&sentence, &progress.body]);
+        }
+        if let Some(diagnosis) = &self.diagnosis {
+            explanation = join_parts(&[&explanation, &self.reason(), &diagnosis.body]);
+        }
         let mut parts = vec![self.headline.as_str(), &explanation];
         if !explanation.is_empty() && self.details.starts_with(' ') {
             parts.push(DETAILS_HEADING);

@@ -3,7 +3,7 @@
 //! The text is truncated, its control characters are replaced, and each line is quoted with a `|`.
 //! It therefore cannot imitate the grader's own output.
 
-use harness::{DIAGNOSIS_PREFIX, Failure, floor_char_boundary};
+use harness::{Failure, floor_char_boundary};
 
 /// The size to which a failed test's output is truncated.
 const MAX_OUTPUT_BYTES: usize = 4000;
@@ -103,16 +103,15 @@ fn omit_middle(text: &str, head_bytes: usize, tail_bytes: usize) -> String {
     [head, OMISSION_MARKER, tail].concat()
 }
 
-/// Returns the first line of a failure, and a second line for its diagnosis if it has one. The
+/// Returns the first line of a failure, and a second for its diagnosis or its missing step. The
 /// failure comes from the submission's process, so any of its fields may have any text.
 pub fn summarize_failure(failure: &Failure) -> String {
     let mut summary = summarize_line(&failure.to_string());
-    // Without a headline, the diagnosis is the first line.
-    if let Some(diagnosis) = &failure.diagnosis
-        && !failure.headline.trim().is_empty()
-    {
+    let reason = summarize_line(&failure.reason());
+    // Without a headline, the reason is the first line.
+    if !reason.is_empty() && !failure.headline.trim().is_empty() {
         summary += "\n";
-        summary += &summarize_line(&format!("{DIAGNOSIS_PREFIX}{}", diagnosis.summary));
+        summary += &reason;
     }
     summary
 }

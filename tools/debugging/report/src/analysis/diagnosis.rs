@@ -8,7 +8,7 @@ use std::fmt;
 use std::time::Duration;
 
 /// The start of the line in a failure message that has the summary of the diagnosis.
-pub const DIAGNOSIS_PREFIX: &str = "Why: ";
+pub(crate) const DIAGNOSIS_PREFIX: &str = "Why: ";
 
 /// An explanation of why a test failed. It is displayed like a compiler error:
 ///

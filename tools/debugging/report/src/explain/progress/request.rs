@@ -202,6 +202,16 @@ impl<'a> Wait<'_, '_, 'a> {
             let sentence = format!("{}, but {ending}.", leader.describe());
             Stall::new(Step::TakeRequest, Some(leader.server), sentence)
         };
+        if let Some(waiting) = operation.waiting_attempt(analysis)
+            && self.is_overdue(waiting.request.sent)
+            && last.is_none_or(|last| last.request.number != waiting.request.number)
+        {
+            return Some(stall(format!(
+                "the clerk is still waiting for the request that server {} got at {}",
+                waiting.request.server?,
+                seconds(waiting.request.arrived?)
+            )));
+        }
         if let Some(attempt) = last {
             let arrived = seconds(attempt.request.arrived?);
             if attempt.start == StartUse::NotCalled {
@@ -211,15 +221,6 @@ impl<'a> Wait<'_, '_, 'a> {
             }
             let seen = format!("Leader {} got the request at {arrived}", leader.server);
             return Some(describe_missing_return(seen, attempt));
-        }
-        if let Some(waiting) = operation.waiting_attempt(analysis)
-            && self.is_overdue(waiting.request.sent)
-        {
-            return Some(stall(format!(
-                "the clerk is still waiting for the request that server {} got at {}",
-                waiting.request.server?,
-                seconds(waiting.request.arrived?)
-            )));
         }
         let has_reached_leader = operation.attempts.iter().any(|attempt| {
             attempt.request.server == Some(leader.server) && attempt.request.arrived >= Some(since)

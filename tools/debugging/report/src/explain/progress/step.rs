@@ -42,7 +42,7 @@ impl Step {
         match self {
             Step::Start => {
                 "`make` and `start_kv_server` must return at once, so only another thread may send \
-                 on the apply channel (docs/lab2.md, \"How the pieces fit together\")"
+                 on the apply channel (docs/lab2.md, \"The starter code\")"
             }
             Step::AskForVotes => {
                 "the election timer runs on every server but the leader, also after a restart, \

@@ -88,7 +88,7 @@ pub const BUGS: &[Bug] = &[
         // A new leader that lost its log may serve a read before it has applied anything, or commit
         // other commands at the indexes that it lost.
         diagnoses: "lost entry|wrong rejection|vote for an outdated log.* in a restart|\
-                    stuck follower|stale read.* before it had caught up|diverging logs",
+                    stale read.* before it had caught up|diverging logs",
     },
     Bug {
         name: "NoBackup",
@@ -98,7 +98,7 @@ pub const BUGS: &[Bug] = &[
             ("raft", "test_backup_2b"),
             ("raft", "test_persist2_2c"),
         ],
-        diagnoses: "nextIndex not decremented|no progress|stuck follower",
+        diagnoses: "nextIndex not decremented|no progress",
     },
     Bug {
         name: "CommitWithMinority",
@@ -121,7 +121,7 @@ pub const BUGS: &[Bug] = &[
             ),
         ],
         diagnoses: "snapshot not restored|skipped entries|snapshot gap|\
-                    out-of-order apply|missing apply|incomplete snapshot",
+                    out-of-order apply|incomplete snapshot",
     },
     Bug {
         name: "NoDuplicateTable",

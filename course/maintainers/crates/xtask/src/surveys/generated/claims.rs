@@ -71,7 +71,7 @@ const STATEMENTS: &[(&str, Predicate)] = &[
     ("Server $s treated entry $i as committed", |c| {
         c.was_ever(|state| state.commit_index.max(state.last_applied) >= c.index)
     }),
-    ("never applied committed entry $i", |c| {
+    ("that entry $i is committed", |c| {
         c.states.iter().any(|state| state.commit_index >= c.index)
     }),
 ];
