@@ -5,10 +5,62 @@ mod support;
 use labrpc::hooks::{Body, Hooks, Rpc};
 use labrpc::{Latency, Network, Service};
 use parking_lot::Mutex;
-use std::sync::Arc;
+use std::io::{self, Write};
+use std::panic;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 const CALL_COUNT: usize = 300_000;
+const SEED: u64 = 1;
+
+/// This is a single test, because only a process's first simulation is sure to be repeatable.
+#[test]
+fn rates_are_those_of_go() {
+    run_with_fixed_seed(|| {
+        a_reliable_network_neither_loses_nor_delays();
+        an_unreliable_network_loses_one_message_in_ten_and_delays_requests();
+        reordering_delays_two_replies_in_three_by_at_least_200_ms();
+        timeouts_are_up_to_99_ms_or_6999_ms_with_long_delays();
+        latencies_cover_the_usual_range();
+        stragglers_occur_at_the_configured_rate();
+    });
+}
+
+/// Runs `test` in the simulator, whose seed determines the numbers that labrpc draws from `rand`.
+/// On a platform without the simulator, those numbers are random.
+fn run_with_fixed_seed(test: fn()) {
+    if !sim::SUPPORTED {
+        return test();
+    }
+    let options = sim::Options {
+        seed: SEED,
+        strategy: sim::Strategy::default(),
+        trace: None,
+        sites: None,
+        switcher: sim::Switcher::default(),
+        hooks: sim::Hooks {
+            describe: || None,
+            runs_server: |_| false,
+            fail: exit_with_error,
+            overflown: |_| exit_with_error("a stack overflowed"),
+            places: |_| String::new(),
+        },
+    };
+    let (sender, results) = mpsc::channel();
+    sim::run(options, "rates", move || {
+        let result = panic::catch_unwind(test);
+        sender.send(result).expect("the receiver is alive");
+    });
+    if let Err(payload) = results.recv().expect("the test has ended") {
+        panic::resume_unwind(payload);
+    }
+}
+
+fn exit_with_error(message: &str) -> ! {
+    // The test runner would capture `eprintln!`, and lose it at the exit.
+    let _ = writeln!(io::stderr(), "{message}");
+    std::process::exit(1)
+}
 
 /// The delay of each message on one network, in milliseconds.
 #[derive(Default)]
@@ -76,23 +128,20 @@ fn only_positive(delays: &[f64]) -> Vec<f64> {
     delays.iter().copied().filter(|ms| *ms > 0.0).collect()
 }
 
-#[test]
 fn a_reliable_network_neither_loses_nor_delays() {
     let delays = measure(|_| ());
     assert_eq!(delays.requests, vec![0.0; CALL_COUNT]);
     assert_eq!(delays.replies, vec![0.0; CALL_COUNT]);
 }
 
-#[test]
 fn an_unreliable_network_loses_one_message_in_ten_and_delays_requests() {
     let delays = measure(|net| net.reliable(false));
     assert_rate(delays.requests.len(), CALL_COUNT, 0.9);
     assert_rate(delays.replies.len(), delays.requests.len(), 0.9);
     assert_delays(&delays.requests, 0.0, 26.0, 13.0);
-    assert_eq!(only_positive(&delays.replies), []);
+    assert!(only_positive(&delays.replies).is_empty());
 }
 
-#[test]
 fn reordering_delays_two_replies_in_three_by_at_least_200_ms() {
     let delayed = only_positive(&measure(|net| net.long_reordering(true)).replies);
     assert_rate(delayed.len(), CALL_COUNT, 2.0 / 3.0);
@@ -104,7 +153,6 @@ fn reordering_delays_two_replies_in_three_by_at_least_200_ms() {
     assert!(delayed.contains(&200.0) && delayed.iter().any(|ms| *ms > 2100.0));
 }
 
-#[test]
 fn timeouts_are_up_to_99_ms_or_6999_ms_with_long_delays() {
     for (has_long_delays, max) in [(false, 99.0), (true, 6999.0)] {
         let delays = measure(|net| {
@@ -115,7 +163,6 @@ fn timeouts_are_up_to_99_ms_or_6999_ms_with_long_delays() {
     }
 }
 
-#[test]
 fn latencies_cover_the_usual_range() {
     let latency = Latency {
         usual: Some(Duration::from_millis(1)..=Duration::from_millis(3)),
@@ -126,7 +173,6 @@ fn latencies_cover_the_usual_range() {
     assert_delays(&delays.replies, 1.0, 3.0, 2.0);
 }
 
-#[test]
 fn stragglers_occur_at_the_configured_rate() {
     let latency = Latency {
         stragglers: Some((4, Duration::from_millis(500))),
