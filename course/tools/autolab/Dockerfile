@@ -12,9 +12,9 @@ RUN apt-get update \
  && apt-get install -y --no-install-recommends ca-certificates curl gcc libc6-dev make procps \
  && rm -rf /var/lib/apt/lists/*
 
-# Install the Rust version that the assessment records, for all users. Assessments from earlier
-# releases record none. The symlinks point to the real cargo and rustc, because rustup's proxies
-# look for the toolchain in the user's home directory, where a job's user has none.
+# Install the Rust version that the assessment records, for all users. The symlinks point to the
+# real cargo and rustc, because rustup's proxies look for the toolchain in the user's home
+# directory, where a job's user has none.
 COPY autograde-Makefile /tmp/lab3/
 RUN export RUSTUP_HOME=/opt/rustup CARGO_HOME=/opt/cargo \
  && version="$(sed -n 's/^RUST_VERSION = //p' /tmp/lab3/autograde-Makefile)" \
@@ -22,7 +22,7 @@ RUN export RUSTUP_HOME=/opt/rustup CARGO_HOME=/opt/cargo \
       "https://static.rust-lang.org/rustup/dist/$(uname -m)-unknown-linux-gnu/rustup-init" \
  && chmod 755 /tmp/rustup-init \
  && /tmp/rustup-init -y --quiet --profile minimal --no-modify-path \
-      --default-toolchain "${version:-stable}" \
+      --default-toolchain "$version" \
  && bin="$(/opt/cargo/bin/rustc --print sysroot)/bin" \
  && ln -s "$bin/cargo" "$bin/rustc" /usr/local/bin \
  && rm /tmp/rustup-init
@@ -42,8 +42,6 @@ RUN commit=92ae12fd1ac6f5286c958d61b960e3601daef04a \
  && chmod u+s /usr/bin/autodriver \
  && rm /tmp/autodriver.c
 
-# Build the grader and its cache. READY repeats the Makefile's default, because assessments from
-# some earlier releases have none.
-ENV READY=/opt/lab3
+# Build the grader and its cache.
 COPY autograde.tar /tmp/lab3/
 RUN cd /tmp/lab3 && make -f autograde-Makefile image && rm -rf /tmp/lab3

@@ -62,9 +62,8 @@ impl GraderArgs {
                 None => (word.as_str(), None),
             };
             let is_named = |arg: &&Arg| {
-                let aliases = arg.get_all_aliases().unwrap_or_default();
-                let mut names = aliases.into_iter().chain(arg.get_long());
-                names.any(|name| option.strip_prefix("--") == Some(name))
+                arg.get_long()
+                    .is_some_and(|name| option.strip_prefix("--") == Some(name))
             };
             let Some(arg) = command.get_arguments().find(is_named) else {
                 return Err(explain_invalid(words));

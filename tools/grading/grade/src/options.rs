@@ -197,8 +197,7 @@ pub struct Options {
     broken_of_full_marks: Option<f64>,
     /// Run only the tests whose names contain one of these comma-separated words. A word that
     /// matches no test is an error.
-    // Old results folders have stored this option as `--titles`.
-    #[arg(long, alias = "titles", value_delimiter = ',', value_name = "WORDS")]
+    #[arg(long, value_delimiter = ',', value_name = "WORDS")]
     tests: Vec<String>,
     /// The number of Gradescope points that a perfect score is worth. Default: the assignment's
     /// total on Gradescope.
@@ -946,7 +945,7 @@ mod tests {
         let count = defaults.len();
         assert_eq!(points(""), defaults);
         assert_eq!(points("--tests test_basic"), defaults[..1]);
-        assert_eq!(points("--titles linearizability"), defaults[14..15]);
+        assert_eq!(points("--tests linearizability"), defaults[14..15]);
         assert_eq!(points("--extra 1.5")[count..], [1.5; 3]);
         assert_eq!(points("--extra gate")[count..], [0.0; 3]);
     }

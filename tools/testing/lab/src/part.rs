@@ -144,14 +144,11 @@ impl fmt::Display for LabPart {
     }
 }
 
-/// Parsing is case-insensitive, and accepts `both` as a synonym for `3`.
+/// Parsing is case-insensitive.
 impl FromStr for LabPart {
     type Err = ParsePartError;
 
     fn from_str(text: &str) -> Result<LabPart, ParsePartError> {
-        if text.eq_ignore_ascii_case("both") {
-            return Ok(LabPart::Lab3);
-        }
         for part in ALL_PARTS {
             if part.as_str().eq_ignore_ascii_case(text) {
                 return Ok(part);
@@ -186,7 +183,6 @@ mod tests {
             assert_eq!(part.as_str().to_lowercase().parse(), Ok(part));
         }
         assert_eq!(LabPart::from_lab_variable(""), Ok(None));
-        assert_eq!(LabPart::from_lab_variable("both"), Ok(Some(LabPart::Lab3)));
     }
 
     #[test]

@@ -364,7 +364,7 @@ mod tests {
     fn options_that_a_job_cannot_run_are_rejected() {
         for (args, expected_prefix) in [
             (
-                "--seeds 1000 --part both",
+                "--seeds 1000 --part 3",
                 "with a job timeout of 900 s: --seeds 1000",
             ),
             (
@@ -387,7 +387,7 @@ mod tests {
                 "grader options may contain only letters",
             ),
             (
-                "--part both --timeout 300",
+                "--part 3 --timeout 300",
                 "these tests cannot finish in real time within 300 s",
             ),
         ] {
@@ -405,12 +405,12 @@ mod tests {
             "--seeds 3 --hunt 60",
             "--runs 3 --must-pass 2",
             "--part 2A --runs 10",
-            "--part both --hunt 30",
+            "--part 3 --hunt 30",
             "--time simulated --timeout 420 --long-seeds 3",
             "--part 2 --extra gate",
-            "--part both --time simulated --gradescope",
+            "--part 3 --time simulated --gradescope",
             "--gradescope",
-            "--part both --runs 3 --gradescope --timeout 2400",
+            "--part 3 --runs 3 --gradescope --timeout 2400",
         ] {
             parse_test_command_line(args).validate().unwrap();
         }

@@ -165,11 +165,7 @@ pub fn format_questions(questions: &[Question], table: &CorrectionsTable) -> Res
         lines.push(String::new());
         let doubt = &question.doubt;
         let heading = format!("{}: {}", question.subject, doubt.fact);
-        if doubt.stays_on_one_line {
-            lines.push(format!("  {heading}"));
-        } else {
-            lines.extend(wrap_sentence("  ", &heading));
-        }
+        lines.extend(wrap_sentence("  ", &heading));
         for answer in &question.answers {
             let outcomes = answer.describe_outcomes();
             let sentence = format!("If {}, then {outcomes}:", answer.condition);

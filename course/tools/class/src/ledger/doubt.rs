@@ -18,8 +18,6 @@ pub struct Doubt {
     pub advice: Option<&'static str>,
     /// Whether a missing or unreadable upload could give a grade that none of the readings gives.
     pub lacks_upload: bool,
-    /// Whether the fact is printed without wrapping, as earlier releases printed it.
-    pub stays_on_one_line: bool,
 }
 
 /// One way to settle a doubt.
@@ -98,7 +96,6 @@ impl Doubt {
             readings: readings.into(),
             advice: None,
             lacks_upload: false,
-            stays_on_one_line: false,
         }
     }
 

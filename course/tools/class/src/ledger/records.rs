@@ -204,10 +204,7 @@ impl Ledger {
                 Some(old) => Reading::choosing(old),
                 None => Reading::discarding(attempt),
             };
-            record.doubt = Some(Doubt {
-                stays_on_one_line: true,
-                ..Doubt::new(fact, [Reading::choosing(attempt), as_before])
-            });
+            record.doubt = Some(Doubt::new(fact, [Reading::choosing(attempt), as_before]));
         }
     }
 }

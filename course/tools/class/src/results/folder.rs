@@ -118,8 +118,11 @@ impl ResultsFolder {
             return Ok(None);
         }
         let text = fs::read_to_string(self.path.join(OPTIONS_FILE))?;
+        let line = text.lines().next().unwrap_or_default();
+        // Releases up to c48ba3b0 stored the options as typed, and `--tests` had a second name.
+        let line = line.replace("\"--titles", "\"--tests");
         // The line is Rust's debug output, which is JSON unless an option has unusual characters.
-        let args: Vec<String> = serde_json::from_str(text.lines().next().unwrap_or_default())
+        let args: Vec<String> = serde_json::from_str(&line)
             .context("The stored options cannot be read. Repeat the options after `--`")?;
         Ok(Some(args.into_iter().map(OsString::from).collect()))
     }

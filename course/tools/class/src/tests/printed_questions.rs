@@ -28,10 +28,7 @@ pub fn join_wrapped_sentences(output: &str) -> String {
     for line in questions.lines() {
         let indent = line.len() - line.trim_start().len();
         // A line with a single long file name cannot be wrapped.
-        if (2..=6).contains(&indent)
-            && line.trim().contains(' ')
-            && !line.contains("an earlier release graded")
-        {
+        if (2..=6).contains(&indent) && line.trim().contains(' ') {
             assert!(line.chars().count() <= 100, "{line}");
         }
         if indent == 6 {

@@ -93,6 +93,14 @@ fn an_earlier_releases_results_and_assignments_survive() {
 }
 
 #[test]
+fn a_stored_option_is_read_under_its_old_name() {
+    let class = class_from_earlier_release("");
+    let options = "[\"--part\", \"2A\", \"--titles\", \"initial\"]\n4242\n";
+    class.write("results/options", options);
+    assert_contains(&class.run("--list").unwrap(), "--tests initial");
+}
+
+#[test]
 fn changed_tests_are_run_again_on_request_with_the_stored_seed() {
     let class = class_from_earlier_release("lab 1\n");
     class.run_expecting_points("", &["7", "7"]);
