@@ -15,7 +15,7 @@ use tempfile::TempDir;
 const MESSAGE_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The names under which Chromium may be installed.
-const CHROMIUM_NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "chrome"];
+pub const CHROMIUM_NAMES: [&str; 4] = ["chromium", "chromium-browser", "google-chrome", "chrome"];
 
 const CHROMIUM_OPTIONS: [&str; 8] = [
     "--headless",

@@ -89,7 +89,7 @@ pub fn check_autolab(context: &Context<'_>) -> Result<()> {
     let settings = context.settings;
     let lab = settings.part.as_deref().unwrap_or("3A");
     let max_seconds = match lab {
-        "both" | "3" => 720,
+        "3" => 720,
         "2A" | "2B" => 300,
         _ => 480,
     };
@@ -261,6 +261,7 @@ pub fn check_gradescope_2d(context: &Context<'_>) -> Result<()> {
 /// copies `run_autograder` next to that folder, and runs `setup.sh` once. An empty part means the
 /// default.
 fn build_gradescope_image(context: &Context<'_>, part: &str) -> Result<()> {
+    context.require("command -v bsdtar")?;
     let shell = &context.shell;
     let time = context.settings.grading_time.as_ref();
     let variable = time.map(|time| format!("GRADESCOPE=--time {time}"));

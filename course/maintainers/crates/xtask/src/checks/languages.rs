@@ -22,6 +22,7 @@ const JAVASCRIPT_TOOLS: [&str; 4] = [
 ];
 
 pub fn check_python(context: &Context<'_>) -> Result<()> {
+    context.require("python3 -m pip --version")?;
     let shell = &context.shell;
     let tools = tools_folder(context, &PYTHON_TOOLS);
     if !tools.join("bin/ruff").exists() {
@@ -54,6 +55,7 @@ pub fn check_python(context: &Context<'_>) -> Result<()> {
 }
 
 pub fn check_javascript(context: &Context<'_>) -> Result<()> {
+    context.require("command -v npm && command -v node")?;
     let shell = &context.shell;
     let tools = tools_folder(context, &JAVASCRIPT_TOOLS);
     let eslint_binary = tools.join("node_modules/.bin/eslint");

@@ -96,6 +96,7 @@ fn read_files(folder: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
 }
 
 pub fn check_shell_scripts(context: &Context<'_>) -> Result<()> {
+    context.require("command -v shellcheck")?;
     // A script's first line names its shell, in a shebang or for shellcheck.
     let first_line = compile_regex(r"^(#!.*[/ ](ba|da)?sh\s|# shellcheck shell=)")?;
     let mut scripts = Vec::new();

@@ -70,6 +70,7 @@ fn install_target(context: &Context<'_>, target: &str) -> Result<()> {
     let sysroot = context.read(cmd!(context.shell, "rustc --print sysroot"))?;
     let libraries = Path::new(sysroot.trim_end()).join("lib/rustlib");
     if !libraries.join(target).is_dir() {
+        context.require("command -v rustup")?;
         context.run(cmd!(context.shell, "rustup target add {target}"))?;
     }
     Ok(())
@@ -111,6 +112,7 @@ fn install_rust(context: &Context<'_>, version: &str) -> Result<PathBuf> {
     if prefix.join("bin/cargo").exists() {
         return Ok(prefix.join("bin"));
     }
+    context.require("command -v rustup || command -v micromamba")?;
     let install = cmd!(
         shell,
         "rustup toolchain install --profile minimal --no-self-update {version}"

@@ -5,12 +5,13 @@ use crate::context::Context;
 use crate::output::Output;
 use crate::workspace::enter_copy_of;
 use anyhow::{Context as _, Result};
-use browser::Chromium;
+use browser::{CHROMIUM_NAMES, Chromium};
 use xshell::cmd;
 
 const WINDOW_SIZE: (u32, u32) = (1280, 800);
 
 pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
+    require_chromium(context)?;
     for test in &solution.tests {
         let options = test.cargo_options();
         let filter = &test.name;
@@ -28,12 +29,18 @@ pub fn check(context: &Context<'_>, solution: &Solution) -> Result<()> {
 }
 
 pub fn check_starter_code(context: &Context<'_>) -> Result<()> {
+    require_chromium(context)?;
     enter_copy_of(context, "right/reference")?;
     let starter = context.shell.read_file("course/starter/raft.rs")?;
     context.shell.write_file("raft/src/raft.rs", starter)?;
     let header = read_header(context, "")?;
     header.assert_contains("no leader")?;
     header.assert_lacks("no violation")
+}
+
+fn require_chromium(context: &Context<'_>) -> Result<()> {
+    let lookups = CHROMIUM_NAMES.map(|name| format!("command -v {name}"));
+    context.require(&lookups.join(" || "))
 }
 
 /// Opens a run with these steps, and returns the text of the page's header.
