@@ -29,10 +29,10 @@ endif
 help:
 	@echo "make lab2      Run the tests of Lab 2 (Raft). lab2a, lab2b and lab2c run one part."
 	@echo "make lab3      Run the tests of Lab 3 (the service). lab3a and lab3b run one part."
-	@echo "make test      Run every test, including those of the provided crates."
-	@echo "make debug     Open TEST=name in gdb or lldb. See debugging.md in docs."
 	@echo "make handin    Pack lab3-handin.tar. For Lab 2, add LAB=2A, 2B, 2C or 2."
 	@echo "make update    Move this folder to the new handout HANDOUT=FILE, and keep your work."
+	@echo "make test      Run every test, including those of the provided crates."
+	@echo "make debug     Open TEST=name in gdb or lldb. See debugging.md in docs."
 	@echo
 	@echo "LAB_RUNS=N runs each test N times, or until it fails."
 	@echo "LAB_JOBS=N runs N tests at once. By default, as many run as the machine can take."
