@@ -24,7 +24,10 @@ pub struct RubricCopy {
 }
 
 /// The files that `make rubric` updates.
-pub const RUBRIC_COPIES: [RubricCopy; 7] = [
+pub const RUBRIC_COPIES: [RubricCopy; 8] = [
+    RubricCopy::new("README.md", |text| {
+        update_readme(text, LabPart::Lab3A.tests().len())
+    }),
     RubricCopy::new("course/grade-with-cargo", update_script),
     RubricCopy::new("course/README.md", update_table_of_parts),
     RubricCopy::new("course/minimal/README.md", |text| {
@@ -117,6 +120,19 @@ fn validate_row(test: &GradedTest) -> Result<()> {
 fn all_tests() -> impl Iterator<Item = &'static GradedTest> {
     let parts = [LabPart::Lab2, LabPart::Lab2D, LabPart::Lab3].into_iter();
     parts.flat_map(|part| part.tests().iter().chain(part.extra_tests()))
+}
+
+fn update_readme(page: &mut String, test_count_of_3a: usize) -> Result<()> {
+    let start = "**Lab 3A has ";
+    // A course may have written a README of its own.
+    if !page.contains(start) {
+        return Ok(());
+    }
+    let tests = match test_count_of_3a {
+        15 => "the Go lab's fifteen tests".to_string(),
+        count => format!("{count} tests, based on the Go lab's fifteen"),
+    };
+    replace_between(page, start, "**", tests)
 }
 
 fn update_script(script: &mut String) -> Result<()> {
@@ -307,6 +323,14 @@ mod tests {
             let text = copy.updated_text(&root).context(copy.path).unwrap();
             assert!(text.is_none(), "{} is stale. Run: make rubric", copy.path);
         }
+    }
+
+    #[test]
+    fn the_readme_counts_an_added_test() {
+        let path = lab::workspace_root().unwrap().join("README.md");
+        let mut page = fs::read_to_string(path).unwrap();
+        update_readme(&mut page, 16).unwrap();
+        assert!(page.contains("**Lab 3A has 16 tests, based on the Go lab's fifteen**"));
     }
 
     #[test]
