@@ -15,7 +15,7 @@ use std::thread::ThreadId;
 use std::time::Duration;
 
 /// The number of rows that the terminal shows.
-const MAX_ROWS: usize = 8;
+const MAX_ROWS: usize = 6;
 
 const RESTART: &str = "(the server restarted)";
 const SNAPSHOT_DECODED: &str = "(it decoded a snapshot)";

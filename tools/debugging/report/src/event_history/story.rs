@@ -6,7 +6,7 @@
 use super::event::{Anchor, Event};
 use super::subject::Subject;
 use super::summary::Summary;
-use super::wording::{Detail, describe, describe_entry};
+use super::wording::{Detail, describe_entry};
 use crate::analysis::citation::{CitableRpc, Citation, Entry};
 use crate::analysis::coverage::Count;
 use crate::analysis::inference::Analysis;
@@ -220,7 +220,7 @@ impl Group {
             _ => Count::Exactly(recorded),
         };
         let to_event = |(summary, members): (Summary, Vec<Event>)| match &members[..] {
-            [only] => describe(analysis, only.entries[0]),
+            [only] => describe_entry(analysis, only.entries[0], Detail::Compact),
             _ => merge_events(summary, count(members.len()), members),
         };
         rows.into_iter().filter_map(to_event).collect()

@@ -120,7 +120,7 @@ impl TraceTable {
                 describe_fault(trace, follows_get)
             ),
             rows: row_groups.into_iter().flatten().collect(),
-            notes: notes::list_notes(analysis, trace, main_attempt),
+            notes: notes::list_notes(analysis, trace, main_attempt, cited_rpcs),
             main_citation: main_attempt
                 .map_or(Citation::of_operation(followed.operation), |main| {
                     main.request.cite_reply()

@@ -1,27 +1,27 @@
 //! Keeps and describes the messages of throwaway servers, which the recording does not have.
 
-use harness::record;
+use harness::{format_message, record};
 use labrpc::Describers;
 use std::sync::{Mutex, PoisonError};
 
 /// Formats an encoded request, as in `RequestVote { term: 2 }`.
 pub(super) fn describe_request(method: &str, args: &[u8]) -> String {
     let name = method.rsplit('.').next().unwrap_or(method);
-    let fields = summarize(method, args, |describers| describers.args.describe(args));
+    let fields = summarize(method, |types| format_message(types.args, args));
     format!("{name} {fields}")
 }
 
 /// Formats an encoded reply, as in `{ term: 2 }`.
 pub(super) fn describe_reply(method: &str, reply: &[u8]) -> String {
-    summarize(method, reply, |describers| describers.reply.describe(reply))
+    summarize(method, |types| format_message(types.reply, reply))
 }
 
-fn summarize(method: &str, bytes: &[u8], format: impl FnOnce(Describers) -> String) -> String {
+fn summarize(method: &str, format: impl FnOnce(Describers) -> String) -> String {
     let text = record::with_rpcs(|rpcs, _| {
         let method = rpcs.methods.iter().find(|known| known.name == method)?;
         method.describers.map(format)
     });
-    harness::summarize_message(text, Some(bytes))
+    text.unwrap_or_else(|| "(not recorded)".to_string())
 }
 
 /// The first request for each method that the servers of a throwaway cluster sent, and their last

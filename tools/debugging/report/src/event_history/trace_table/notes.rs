@@ -1,19 +1,23 @@
 //! The notes of a trace. Each is an observation that has no place in a row.
 
 use super::threads::{locate, locate_thread};
+use crate::analysis::client_request::ClientRequest;
 use crate::analysis::coverage::Source;
-use crate::event_history::wording::{Detail, format_message};
+use crate::analysis::text::format_seconds;
+use crate::event_history::wording::message::format_request;
 use crate::explain::service_analysis::ServiceAnalysis;
-use crate::explain::trace::{Attempt, OperationTrace, Trace};
+use crate::explain::trace::{Attempt, Trace};
 use crate::partitions::format_server_list;
 use record::ThreadActivity::Conversion;
+use std::collections::HashSet;
 
 pub(super) fn list_notes(
     analysis: &ServiceAnalysis<'_, '_>,
     trace: &Trace<'_>,
     main_attempt: Option<&Attempt<'_>>,
+    cited_rpcs: &[usize],
 ) -> Vec<String> {
-    let mut notes = Vec::from_iter(trace.pending().and_then(describe_last_request));
+    let mut notes = quote_requests(trace, cited_rpcs);
     if !analysis.covers(Source::Requests, trace.subject.operation.call.at) {
         notes.push("the recording no longer has the requests from the start".to_string());
     }
@@ -33,16 +37,37 @@ pub(super) fn list_notes(
     notes
 }
 
-/// If the clerk retried, shows the last request as it was sent.
-fn describe_last_request(pending: &OperationTrace<'_>) -> Option<String> {
-    let [_, .., last] = &pending.attempts[..] else {
-        return None;
-    };
+/// Shows requests as they were sent, because a row has only the ID and the reply. These are the
+/// last retry of a pending operation, and the cited requests. Equal ones are shown once.
+fn quote_requests(trace: &Trace<'_>, cited_rpcs: &[usize]) -> Vec<String> {
+    let mut labeled = Vec::new();
+    if let Some([_, .., last]) = trace.pending().map(|pending| &pending.attempts[..]) {
+        labeled.push(("last request".to_string(), last.request));
+    }
+    let attempts = trace.operations().flat_map(|traced| &traced.attempts);
+    for request in attempts.map(|attempt| attempt.request) {
+        if cited_rpcs.contains(&request.number) {
+            let time = format_seconds(request.arrived.unwrap_or(request.sent));
+            labeled.push((format!("request at {time}"), request));
+        }
+    }
+    let mut quoted = HashSet::new();
+    let mut notes = Vec::new();
+    for (label, request) in labeled {
+        if let Some(text) = quote_request(request)
+            && quoted.insert(text.clone())
+        {
+            notes.push(format!("{label}: {text}"));
+        }
+    }
+    notes
+}
+
+fn quote_request(request: &ClientRequest) -> Option<String> {
     record::with_rpcs(|rpcs, _| {
-        let rpc = rpcs.get(last.request.rpc_id)?;
+        let rpc = rpcs.get(request.rpc_id)?;
         let method = &rpcs.methods[usize::from(rpc.method)].name;
-        let args = format_message(rpcs.describe_args(rpc), rpc.raw_args(), Detail::Full)?;
-        Some(format!("last request: {method} {args}"))
+        Some(format!("{method} {}", format_request(rpcs, rpc)?))
     })
 }
 

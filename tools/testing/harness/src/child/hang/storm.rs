@@ -2,7 +2,7 @@
 
 use crate::child::call_sites::describe_call_site;
 use record::{RecordedRpcs, Rpc, Sender};
-use report::{Diagnosis, summarize_message};
+use report::{Diagnosis, format_reply, format_request};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -123,10 +123,11 @@ impl Storm {
 fn quote(rpcs: &RecordedRpcs, rpc: &Rpc) -> String {
     let server = rpc.server.map(|server| format!("server {server}"));
     let server = server.unwrap_or("a server".to_string());
-    let request = summarize_message(rpcs.describe_args(rpc), rpc.raw_args());
+    let or_missing = |text: Option<String>| text.unwrap_or("(not recorded)".to_string());
+    let request = or_missing(format_request(rpcs, rpc));
     match rpc.raw_reply() {
         Some(_) => {
-            let reply = summarize_message(rpcs.describe_reply(rpc), rpc.raw_reply());
+            let reply = or_missing(format_reply(rpcs, rpc));
             format!("for example, {server} got {request} and replied {reply}")
         }
         None => format!("for example, {server} was sent {request} and has not replied"),
