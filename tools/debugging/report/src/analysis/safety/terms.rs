@@ -249,9 +249,13 @@ fn diagnose_double_vote(
         )
         .help_if(
             first.request.from == voter,
-            "a candidate must record its vote for itself in votedFor",
+            "a candidate must put its own number in votedFor, and send that number as candidateId",
         )
-        .help("check and set votedFor under one lock, and clear it only when the term increases");
+        .help("check and set votedFor under one lock, and clear it only when the term increases")
+        .help_if(
+            first.request.from != voter,
+            "check that each request's candidateId is its sender, and that votedFor is set to it",
+        );
     Some(diagnosis)
 }
 
