@@ -7,7 +7,7 @@ use crate::event_history::EventHistory;
 use crate::event_history::event::Event;
 use crate::event_history::verification::{VERIFY_ENV_VAR, verify};
 use crate::explain::client_requests::return_time;
-use record::Invocation;
+use record::{HistoryEntry, Invocation};
 use std::collections::HashSet;
 use std::time::Duration;
 
@@ -24,12 +24,9 @@ pub const EVENTS_HEADING: &str = "\nWhat happened before";
 /// recently. This shows where a hanging test is stuck.
 pub fn format_operations() -> String {
     record::with_operations(|operations| {
-        let now = record::elapsed();
         let mut text = String::new();
-        for Invocation { who, what, at } in operations.pending().take(MAX_LISTED_PENDING_OPERATIONS)
-        {
-            let seconds = now.saturating_sub(*at).as_secs_f64();
-            text += &format!("  pending for {seconds:.1} s: {who}: {what}\n");
+        for call in operations.pending().take(MAX_LISTED_PENDING_OPERATIONS) {
+            text += &format!("{}\n", format_pending(call));
         }
         let unlisted = operations
             .pending()
@@ -38,17 +35,50 @@ pub fn format_operations() -> String {
         if unlisted > 0 {
             text += &format!("  and {unlisted} other operations are pending\n");
         }
-        for operation in operations.recently_ended() {
-            let Some((_, returned_at)) = operation.ret else {
-                continue;
-            };
-            let Invocation { who, what, at } = &operation.call;
-            let age = now.saturating_sub(returned_at).as_secs_f64();
-            let duration = returned_at.saturating_sub(*at).as_secs_f64();
-            text += &format!("  ended {age:.1} s ago, took {duration:.3} s: {who}: {what}\n");
+        let recent = Vec::from_iter(operations.recently_ended().filter_map(format_ended));
+        let (listed, ended) = (recent.len(), operations.ended_count());
+        if ended > listed as u64 {
+            text += &format!("  the last {listed} of {ended} operations that ended:\n");
+        }
+        for line in recent {
+            text += &format!("{line}\n");
         }
         text
     })
+}
+
+/// Returns the one line of [`format_operations`] that says most, with the number of its kind. That
+/// is the oldest pending operation, or else the one that ended last.
+pub fn format_main_operation() -> Option<String> {
+    record::with_operations(|operations| {
+        if let Some(call) = operations.pending().next() {
+            let line = format_pending(call);
+            return Some(match operations.pending().count() {
+                1 => line,
+                count => format!("{line} (the oldest of {count} pending operations)"),
+            });
+        }
+        let line = format_ended(operations.recently_ended().last()?)?;
+        Some(match operations.ended_count() {
+            1 => line,
+            count => format!("{line} (the last of {count} operations)"),
+        })
+    })
+}
+
+fn format_pending(Invocation { who, what, at }: &Invocation) -> String {
+    let seconds = record::elapsed().saturating_sub(*at).as_secs_f64();
+    format!("  pending for {seconds:.1} s: {who}: {what}")
+}
+
+fn format_ended(operation: &HistoryEntry) -> Option<String> {
+    let Invocation { who, what, at } = &operation.call;
+    let returned_at = return_time(operation)?;
+    let age = record::elapsed().saturating_sub(returned_at).as_secs_f64();
+    let duration = returned_at.saturating_sub(*at).as_secs_f64();
+    Some(format!(
+        "  ended {age:.1} s ago, took {duration:.3} s: {who}: {what}"
+    ))
 }
 
 /// Returns a line with the numbers of operations and RPCs of a test that timed out, or nothing if

@@ -2,7 +2,8 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use textwrap::{Options, WordSplitter};
+use textwrap::core::Word;
+use textwrap::{Options, WordSeparator, WordSplitter};
 
 /// The width of a graded test's failure. Autolab shows 88 columns, and a grader's indent takes six.
 pub const GRADED_WIDTH_COLUMNS: usize = 82;
@@ -36,12 +37,36 @@ pub fn format_time(time: Duration) -> String {
 /// prefix.
 pub(crate) fn wrap_line(prefix: &str, text: &str) -> String {
     let indent = " ".repeat(prefix.len());
-    let options = Options::new(message_width())
+    let options = wrap_options(message_width())
         .initial_indent(prefix)
         .subsequent_indent(&indent)
-        .break_words(false)
-        .word_splitter(WordSplitter::NoHyphenation);
+        .break_words(false);
     textwrap::fill(&join_inseparable_words(text), options).replace(NO_BREAK_SPACE, " ")
+}
+
+/// Returns the options for wrapping a failure to `width` columns.
+///
+/// A line break replaces the spaces at which it falls. So it falls only at a single space, because
+/// several in a row may be part of a value.
+pub fn wrap_options<'a>(width: usize) -> Options<'a> {
+    Options::new(width)
+        .word_separator(WordSeparator::Custom(split_at_single_spaces))
+        .word_splitter(WordSplitter::NoHyphenation)
+}
+
+fn split_at_single_spaces(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
+    let mut words = Vec::new();
+    let mut start = 0;
+    for (position, bytes) in line.as_bytes().windows(3).enumerate() {
+        if bytes[0] != b' ' && bytes[1] == b' ' && bytes[2] != b' ' {
+            words.push(Word::from(&line[start..position + 2]));
+            start = position + 2;
+        }
+    }
+    if start < line.len() {
+        words.push(Word::from(&line[start..]));
+    }
+    Box::new(words.into_iter())
 }
 
 /// Replaces the spaces in `text` where a line must not end. A function stays with its place, as in

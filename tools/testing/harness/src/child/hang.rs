@@ -35,14 +35,12 @@ const MIN_STUCK_TIME: Duration = Duration::from_secs(3);
 
 /// Adds the call and the operations that the test is waiting for.
 pub(super) fn add_pending_work(failure: &mut Failure) {
-    let operations = report::format_operations();
-    let (oldest, others) = operations.split_once('\n').unwrap_or_default();
     failure.add_details(&solution_calls::describe_stuck_call(MIN_STUCK_TIME).unwrap_or_default());
     if failure.kind == FailureKind::Timeout {
         failure.add_details(&report::format_progress());
     }
-    failure.add_details(oldest);
-    add_to_appendix(failure, others);
+    failure.add_details(&report::format_main_operation().unwrap_or_default());
+    add_pending_work_to_appendix(failure);
 }
 
 /// Like [`add_pending_work`], for a failure whose headline names the stuck call.

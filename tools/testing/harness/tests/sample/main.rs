@@ -657,6 +657,9 @@ fn hangs() {
 fn deadlocks() {
     static TWO_LOCKS: [Mutex<()>; 2] = [const { Mutex::new(()) }; 2];
     static BOTH_LOCKED: Barrier = Barrier::new(2);
+    for key in 1..=10 {
+        drop(harness::begin_operation("client 1", format!("put({key})")));
+    }
     for i in 0..2 {
         labrpc::go(format!("server {i}: locker"), move || {
             let _first = TWO_LOCKS[i].lock();
