@@ -42,19 +42,23 @@ impl VoteFormat {
         }
     }
 
-    /// Names the meanings, if any, that were inferred from values and on which a [`VotePromise`]
-    /// rests.
+    /// Returns the note for a finding that a server forgot its vote, if that depends on a guess.
+    ///
+    /// If `Raft.RequestVote` has its term in a field `era`, the note is "this assumes that in
+    /// Raft.RequestVote, `era` is term". A guess about `lastLogIndex` is left out, because the
+    /// server must remember its vote whatever that field means.
     pub fn describe_vote_assumptions(&self) -> Option<String> {
         self.describe_assumptions(|one| one.kind == RpcKind::Vote && is_about_terms(one))
     }
 
-    /// Like [`describe_vote_assumptions`](Self::describe_vote_assumptions), for a promised term.
+    /// Like [`describe_vote_assumptions`](Self::describe_vote_assumptions), for a forgotten term. A
+    /// server also adopts terms from other RPCs, so the guesses about those count too.
     pub fn describe_term_assumptions(&self) -> Option<String> {
         self.describe_assumptions(is_about_terms)
     }
 
-    /// Like [`describe_vote_assumptions`](Self::describe_vote_assumptions), for a promised entry.
-    /// Almost any field can bear on whether a server must still have an entry.
+    /// Like [`describe_vote_assumptions`](Self::describe_vote_assumptions), for a lost entry. It
+    /// has all guesses, because almost any field can decide whether a server must keep an entry.
     pub fn describe_entry_assumptions(&self) -> Option<String> {
         self.describe_assumptions(|_| true)
     }
@@ -75,7 +79,8 @@ impl VoteFormat {
         })
     }
 
-    /// Returns the request that `vote.rival` would have sent if it had the candidate's log.
+    /// Returns the request that `vote.rival` would have sent if it had the candidate's log. For
+    /// rival 2, `{ term: 3, candidate_id: 0, .. }` becomes `{ term: 3, candidate_id: 2, .. }`.
     pub fn forge_rival_request(&self, vote: &VotePromise) -> Option<RivalRequest> {
         record::with_rpcs(|recorded, _| {
             let rpc = recorded.iter().nth(vote.rpc_number)?;

@@ -107,6 +107,9 @@ impl Circumstances {
 
 /// Returns the promises for each of `saves`, which must be in chronological order.
 ///
+/// Suppose that server 1 saves at 1 s and at 3 s, and grants a vote at 2 s. Both saves must contain
+/// the vote, because a crash at 2.5 s would restore the first.
+///
 /// If the purpose of an RPC is unknown, only terms are promised. That RPC could replace an entry,
 /// or announce a leader that the server then records in `votedFor`.
 pub(crate) fn promises_per_save(analysis: &CheckerInput<'_, '_>, saves: &[Save]) -> Vec<Promises> {
@@ -188,7 +191,7 @@ impl<'a, 'rpc> PromiseTracker<'a, 'rpc> {
     fn add_promises_to(&self, promises: &mut Promises) {
         promises.term = self.term;
         promises.vote = self.vote;
-        // A promise that has lapsed still applied to this save until then.
+        // If a newer leader may now have replaced the entry, this save still had to contain it.
         promises.entry = self.entry.or(promises.entry);
         promises.circumstances.0 |= self.circumstances.0;
     }

@@ -1,7 +1,8 @@
 //! Derives the term and role of each server from its messages and from `get_state()`.
 //!
-//! A thread can stall for any length of time between making a decision and sending it. A [`Fact`]
-//! therefore claims only that it was true at *some* moment in an interval:
+//! A thread can stall for any length of time between making a decision and sending it, so a request
+//! of term 3 may leave a server that is already in term 5. A [`Fact`] therefore claims only that it
+//! was true at *some* moment in an interval:
 //!
 //! - A request shows the sender's state at some time before it was sent. That state need not have
 //!   been persisted.

@@ -148,6 +148,8 @@ impl<'a> Analysis<'a> {
             .get_or_init(|| self.compare_indexes_with_tests())
     }
 
+    /// Suppose that `start(x)` returned index 5 and term 2. The indexes differ if that leader's
+    /// RPCs show an entry 5 of another term, or with another command.
     fn compare_indexes_with_tests(&self) -> bool {
         let mut started = Vec::new();
         let mut has_other_command = false;

@@ -136,8 +136,8 @@ impl RaftRpc {
         }
     }
 
-    /// Whether this is a heartbeat that neither names an entry nor gets an index in its reply. It
-    /// tells neither server anything about the other's log.
+    /// Whether this is a heartbeat such as `{ term, leader_id, leader_commit }`, with no index in
+    /// its reply either. It tells neither server anything about the other's log.
     pub(crate) fn is_heartbeat_without_log_position(&self) -> bool {
         // The numbers are the term, the leader and the commit index.
         let max_numbers = 2 + usize::from(self.commit.is_some());
@@ -204,6 +204,7 @@ impl RaftRpc {
 
     /// Returns the `(index, term)` pairs that the request reveals about the sender's log.
     ///
+    /// With `prevLogIndex` 6, `prevLogTerm` 2 and one entry of term 3, those are (6, 2) and (7, 3).
     /// Term 0 is skipped, because a leader may send it for an entry that is in its snapshot.
     pub(crate) fn known_entries(&self) -> impl Iterator<Item = (u64, u64)> {
         let entry_terms = self

@@ -80,7 +80,8 @@ impl Recording {
         recording.coverage.omits_repeats = recorded.omitted_repeats() > 0;
         let are_kinds_known = recording.covers(Source::RaftRpcs, TEST_START)
             || (decoded.has_all_rpcs && decoded.are_kinds_named);
-        // Such a request comes from a second leader, or else its kind was inferred wrongly.
+        // If a request that was guessed to be AppendEntries did not come from its term's leader,
+        // either there were two leaders or the guess is wrong.
         let has_two_readings = recording.rpcs.iter().any(|rpc| rpc.contradicts_kind);
         Recording {
             can_prove_violations: are_kinds_known && !has_two_readings,

@@ -83,9 +83,9 @@ impl<'a> RoleTracker<'a> {
 
     /// Processes the next fact about the server, and returns its role if that should be reported.
     ///
-    /// A fact is ignored if it is less specific than the known role, or if it comes from a message
-    /// that a stalled thread prepared in an earlier term or role. Within a term, a server can
-    /// become a leader or a follower, but it cannot become a candidate again.
+    /// Suppose that the server is a follower in term 3. Its RequestVote of term 3 or 2 is then
+    /// ignored, because a stalled thread sent it late. So is "not leader" in term 3 from
+    /// `get_state()`, which says less than is known.
     fn update(&mut self, fact: &Fact<'a>) -> Option<Role> {
         let &Fact { term, role, .. } = fact;
         let is_from_get_state = fact.source.is_none();

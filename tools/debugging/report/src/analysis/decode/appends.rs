@@ -80,7 +80,8 @@ pub(super) fn identify_fields(
 }
 
 /// Infers each entry's term if no field is named like one. The term is the integer that is always
-/// between 1 and the leader's term, and that equals the leader's term in some entry.
+/// between 1 and the leader's term, and that equals the leader's term in some entry. If the leader
+/// of term 3 sends the entries `(2, 7)` and `(3, 8)`, it is the first integer.
 fn infer_entry_terms(appends: &mut RequestType) {
     let mut entries = Vec::new();
     for request in &appends.requests {
@@ -116,8 +117,11 @@ fn infer_entry_terms(appends: &mut RequestType) {
     }
 }
 
-/// Returns the fields that could be `prevLogIndex`. A field is ruled out if reading it that way
-/// would give a leader two different commands at one index.
+/// Returns the fields that could be `prevLogIndex`.
+///
+/// Suppose that a leader sends command x with `{ a: 0, b: 0 }`, and then y with `{ a: 1, b: 0 }`.
+/// Only `a` remains, because `b` would put both commands at index 1. Of several fields, this
+/// prefers those that vary, that agree with the indexes from `start`, and that have a fitting name.
 fn infer_prev_log_index_slots(
     appends: &RequestType,
     observations: &Observations<'_>,
@@ -172,7 +176,7 @@ fn infer_prev_log_index_slots(
         .schema
         .prefer_named(&mut slots, |name| name.contains("prev"));
     appends.prefer_entry_index_slots(&mut slots);
-    // One element of a pair is the entry's term, which cannot exceed the leader's.
+    // In `prev: (7, 2)` from the leader of term 3, the 7 cannot be a term, so it is the index.
     let is_pair = slots.len() == 2
         && slots
             .iter()
@@ -189,8 +193,10 @@ fn infer_prev_log_index_slots(
     slots
 }
 
-/// Whether an optional pair is always `None`, or else 0 and the term of an entry that was sent from
-/// the start of the log. No entry has term 0, so 0 is then that entry's index.
+/// Whether an optional pair only ever names the first entry, with `index_slot` as its index.
+///
+/// Suppose that a leader sends an entry of term 1 with `prev: None`, and then `prev: Some((0, 1))`.
+/// No entry has term 0, so the 0 is the index.
 fn names_only_first_entry(appends: &RequestType, index_slot: usize, term_slot: usize) -> bool {
     let mut first_terms = BTreeSet::new();
     let mut is_named = false;
@@ -208,8 +214,8 @@ fn names_only_first_entry(appends: &RequestType, index_slot: usize, term_slot: u
     is_named
 }
 
-/// Assuming that the field `slot` is `prevLogIndex`, returns whether some request starts where the
-/// entries of an earlier one ended.
+/// Assuming that the field `slot` is `prevLogIndex`, returns whether some request starts where an
+/// earlier one of its term ended. For example, the value 4 with two entries is followed by 6.
 fn has_consecutive_requests(appends: &RequestType, slot: usize) -> bool {
     let mut ends = BTreeSet::new();
     appends.requests.iter().any(|request| {
@@ -225,6 +231,13 @@ fn has_consecutive_requests(appends: &RequestType, slot: usize) -> bool {
 
 /// Returns the number to add to `prevLogIndex`, which is in the field `slot`, so that it counts
 /// from 1. Returns `None` if the run does not show it.
+///
+/// | the field's lowest values | offset |
+/// | --- | --- |
+/// | -1, or both `None` and `Some(0)` | 1 |
+/// | 0 | 0, unless it may also be the first entry's index |
+/// | 1, with `prevLogTerm` 0 | -1 |
+/// | anything else | what the commands or consecutive requests show |
 fn measure_index_offset(
     appends: &RequestType,
     slot: usize,
@@ -238,8 +251,8 @@ fn measure_index_offset(
         appends.value(request, slot) == Some(lowest) && appends.index_term(request) == Some(0)
     };
     let is_zero = |request: &Request| appends.number(request, slot) == Some(0);
-    // If the first leader never got to send its first entry, 0 may be that entry's index. But then
-    // its empty commit index shows how the solution writes "no entry".
+    // `{ prev: 0, prev_term: 1, commit: -1 }` may count from 0, even if `prev` was never -1. So 0
+    // means "no entry" only if it came with term 0, or if no field was ever -1 or `None`.
     let is_zero_empty = || {
         let has_other_empty = |other| appends.lowest_value(other) < Some(IntegerValue::Number(0));
         appends.requests.iter().any(has_term_zero)
@@ -255,15 +268,16 @@ fn measure_index_offset(
     match lowest {
         IntegerValue::Number(..0) => Some(1),
         IntegerValue::Nothing if appends.requests.iter().any(is_zero) => Some(1),
-        // A follower that accepted all entries but the last makes the succession suggest 1. But
-        // then the leader would have sent that entry again.
+        // Three entries after `None`, and then `Some(2)`, suggest the offset 1. The follower may
+        // instead have accepted only two, but then the leader would have repeated the third.
         IntegerValue::Nothing => match (from_succession(), from_commands()) {
             (Some(first), Some(second)) if first != second => None,
             (Some(0), None) => Some(0),
             (Some(1), None) if continues_without_repeating() => Some(1),
             (_, offset) => offset.filter(|offset| *offset >= 0),
         },
-        // The number 0 could stand for both an empty log and the first entry.
+        // The leader sent three entries with the value 0, and continued with 2. So 0 may stand for
+        // both an empty log and the first entry.
         IntegerValue::Number(0) if from_succession() == Some(1) => {
             from_commands().filter(|offset| *offset == 0)
         }
@@ -289,9 +303,9 @@ fn offset_from_commands(
         .filter(|offset| POSSIBLE_INDEX_OFFSETS.contains(offset))
 }
 
-/// Returns the offset of `prevLogIndex` that is implied by each command whose log index is known.
-/// The index is known if `start` returned it, or if the command was in a request that began at the
-/// start of the log.
+/// Returns the offset of `prevLogIndex` that is implied by each command whose log index is known,
+/// from `start` or from a request that began with `None`. If `start` returned index 5 for x, and x
+/// is the first entry of a request with the value 3, the offset is 1.
 fn offsets_implied_by_commands(
     appends: &RequestType,
     slot: usize,
@@ -318,8 +332,8 @@ fn offsets_implied_by_commands(
     offsets
 }
 
-/// Infers the offset of `prevLogIndex` from consecutive requests. After a leader has sent the first
-/// `n` entries of its log, its next `prevLogIndex` should mean entry `n`.
+/// Infers the offset of `prevLogIndex` from consecutive requests. Suppose that a leader sends its
+/// first three entries. The offset is 0 if it continues with the value 3, and 1 if with 2.
 ///
 /// `empty` is the value that the field `slot` has in a request that begins at the start of the log.
 fn offset_from_consecutive_requests(
@@ -373,8 +387,10 @@ fn follows_other_request(appends: &RequestType, position: usize, rpcs: &[RaftRpc
         .any(|earlier| !is_append(&earlier))
 }
 
-/// Returns the fields that could be `prevLogTerm`. Such a field is either 0, or the term with which
-/// the leader sent the entry at `prevLogIndex`.
+/// Returns the fields that could be `prevLogTerm`.
+///
+/// If a leader sent entry 5 with term 2, the field must be 2 or 0 in that leader's requests with
+/// `prevLogIndex` 5. If any entries were sent, it must match such a term at least once.
 fn infer_prev_log_term_slots(appends: &RequestType) -> Vec<usize> {
     let mut sent_terms = BTreeMap::new();
     for request in &appends.requests {
@@ -423,8 +439,11 @@ fn values_with_highest_sent_index(
     })
 }
 
-/// Assuming that the field `slot` is `leaderCommit`, infers its offset. The field's lowest value
-/// means "nothing is committed", because that is true at the start of every test.
+/// Assuming that the field `slot` is `leaderCommit`, infers its offset.
+///
+/// Its lowest value means "nothing is committed", as at the start of every test. So -1 counts from
+/// 0, as does `None` together with `Some(0)`, and 0 counts from 1. With `None` and `Some(5)`, it is
+/// numbered like `prevLogIndex`, provided that it then sometimes equals the last index sent.
 fn infer_commit_offset(
     appends: &RequestType,
     slot: usize,
@@ -450,8 +469,10 @@ fn infer_commit_offset(
     CandidateField { slot, offset }
 }
 
-/// Returns the fields that could be `leaderCommit`. Such a field never exceeds the highest index
-/// that has been sent, and sometimes equals it.
+/// Returns the fields that could be `leaderCommit`.
+///
+/// Suppose that entries up to index 5 have been sent. A field that means 6 is ruled out. One that
+/// stays at 0 could be anything, so some field must also catch up with the entries and mean 5.
 fn infer_leader_commit_slots(
     appends: &RequestType,
     observations: &Observations<'_>,
@@ -474,7 +495,8 @@ fn infer_leader_commit_slots(
     };
     let has_index =
         |request: &Request| request.entries.is_empty() || appends.index(request).is_some();
-    // If the other arguments are known and a single slot is left, only its offset needs proof.
+    // The last unidentified field need not catch up, if it and `prevLogIndex` count from 1, and it
+    // has been above 0.
     let is_last_argument = appends.unidentified_slots().len() == 1
         && appends.columns.index.only_slot().is_some()
         && appends.columns.index_term.only_slot().is_some()

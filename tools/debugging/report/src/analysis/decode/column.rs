@@ -7,7 +7,7 @@ use super::message::{Cell, IntegerValue, Message, Schema, TOO_LARGE};
 pub(super) const POSSIBLE_INDEX_OFFSETS: [i64; 3] = [0, 1, -1];
 
 /// The fields of a message type that may hold one of Figure 2's values, such as `prevLogIndex`. If
-/// there are several, the value can be read only from a message in which they all agree.
+/// both `a` and `b` may, the value is 4 in `{ a: 4, b: 4 }`, and unknown in `{ a: 4, b: 3 }`.
 #[derive(Clone, Default)]
 pub(super) struct FieldCandidates(pub(super) Vec<CandidateField>);
 
@@ -57,7 +57,7 @@ impl FieldCandidates {
         self.read_index(schema, message, None)
     }
 
-    /// Whether `message` has anything other than the `value` that was read from it.
+    /// Whether `value` is not literally in `message`, as when -1 or `None` was read as 0.
     pub(super) fn is_converted(&self, message: &Message, value: Option<u64>) -> bool {
         self.0.iter().any(|source| match message.cell(source.slot) {
             Cell::Number(TOO_LARGE | ..0) => true,
@@ -68,8 +68,8 @@ impl FieldCandidates {
 
     /// Like [`read`](Self::read), but for a log index whose entry has the term `index_term`.
     ///
-    /// If a solution counts from 0, index 0 could mean either the first entry or an empty log. No
-    /// entry has term 0, so that term identifies the empty log.
+    /// If a solution counts from 0, index 0 with term 1 is its first entry, and is read as 1. Index
+    /// 0 with term 0 is an empty log, because no entry has term 0, and is read as 0.
     pub(super) fn read_index(
         &self,
         schema: &Schema,

@@ -12,6 +12,9 @@ use record::{DescriberExt, Outline, Rpc, Scalar};
 use std::collections::BTreeSet;
 
 /// Sets [`RequestType::is_forwarded`] for each unknown type of request that only carries a command.
+///
+/// `Forward { from: 2, command: x }` qualifies if its replies have only `bool`s, and some
+/// AppendEntries has an entry with the bytes x. With a further integer or a list, it does not.
 pub(super) fn mark_forwarded_commands(types: &mut [RequestType], raw_rpcs: &[&Rpc]) {
     for position in 0..types.len() {
         let unknown = &types[position];

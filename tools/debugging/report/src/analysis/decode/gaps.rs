@@ -68,6 +68,8 @@ pub(super) fn find_gaps(
     gaps
 }
 
+/// Adds a gap for each of Figure 2's values that `calls` needed, but that could not be read. For
+/// example, an unknown `prevLogTerm` is a gap only once `prevLogIndex` has been above 0.
 fn add_gaps_for_request_type(
     request_type: &RequestType,
     calls: &[&RaftRpc],

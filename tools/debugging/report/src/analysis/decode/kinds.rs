@@ -19,6 +19,10 @@ const MIN_LEADERLESS_TERMS_TO_INFER_VOTE: usize = 3;
 const MAX_UNOBSERVED_TERMS: u64 = 3;
 
 /// For each type of request, decides which Raft RPC it is and which field holds the sender's term.
+///
+/// If `Raft.Push { era: 3, log: [...] }` comes from the leader of term 3, it is AppendEntries and
+/// `era` is its term. With bytes instead of the list, it is InstallSnapshot in a test with
+/// snapshots.
 pub(super) fn classify_request_types(
     types: &mut [RequestType],
     observations: &mut Observations<'_>,
@@ -88,9 +92,9 @@ fn is_sent_in_other_roles(
     if observations.has_all_rpcs && unnamed.requests[0].first_rpc == 0 {
         return true;
     }
-    // A bug can make a second server act as the leader of a term. But if most followers that get
-    // such a request also send one back, those are responses. This guess can only explain a
-    // failure, because a single request that contradicts its kind keeps the run from proving one.
+    // Suppose that server 0 leads term 3, and sends this type to servers 1 and 2. If both send it
+    // back with term 3, those are responses. If only server 1 does, a bug may have made it a second
+    // leader, so the type may still be AppendEntries.
     let mut followers = BTreeSet::new();
     let mut responders = BTreeSet::new();
     for call in &unnamed.calls {
@@ -106,7 +110,8 @@ fn is_sent_in_other_roles(
     responders.len() > 1 && 2 * responders.len() > followers.len()
 }
 
-/// Sets [`RaftRpc::contradicts_kind`]. The requests must have been read.
+/// Marks a request that was guessed to be AppendEntries or InstallSnapshot if, say, server 1 sent
+/// it in a term that server 0 led. The guess may be wrong, so no safety checker fails such a run.
 pub(super) fn mark_contradictions(
     types: &[RequestType],
     observations: &Observations<'_>,
@@ -142,6 +147,9 @@ fn find_term_field(
 }
 
 /// Returns the fields that may be the sender's term, given the terms that `get_state()` returned.
+///
+/// Suppose that server 1 led term 2, and server 0 leads term 3. In server 0's AppendEntries, a 3
+/// counts for a field. A 2 counts against it, and so does a 7, which is too new. A 0 rules it out.
 fn slots_matching_observed_terms(
     request_type: &RequestType,
     kind: RpcKind,
@@ -160,8 +168,9 @@ fn slots_matching_observed_terms(
     let is_refuted = |request: &Request, term: u64| {
         let sent = rpcs[request.first_rpc].sent;
         let leader = observations.leader_of(term).filter(|_| is_from_leader);
-        // A stalled thread may send a request from an old term. That counts only without the start
-        // of the test, whose zeros rule out `lastLogTerm`. Such a recording cannot fail a run.
+        // A stalled thread may send term 2 after `get_state()` returned term 3. But `lastLogTerm`
+        // lags behind in the same way. Its 0 in the first election normally rules it out. If that
+        // election is no longer recorded, lagging has to count against a field instead.
         let is_late = || observations.term_before(request.from, sent) > Some(term);
         leader.is_some_and(|leader| leader != request.from)
             || term > newest_term + MAX_UNOBSERVED_TERMS
@@ -208,6 +217,11 @@ fn slots_matching_observed_terms(
 
 /// Infers which of `types` is RequestVote, and sets its kind and term field. Pre-Vote looks the
 /// same, so nothing is inferred if two types qualify.
+///
+/// A type with a term, at most four integers and no list or bytes qualifies in any of these cases:
+/// - Its name contains "vote".
+/// - Server 1 sent it with term 2, say, and `get_state()` later showed that server 1 led term 2.
+/// - Every other type has a list or bytes, and this one was sent in three terms without a leader.
 fn infer_request_vote_type(
     types: &mut [RequestType],
     observations: &Observations<'_>,

@@ -30,7 +30,8 @@ pub(super) fn classify_methods(recorded: &RecordedRpcs) -> Vec<RpcKind> {
     };
     let mentions_vote = |name: &String| name.contains("vote");
 
-    // A name such as `AskVote` means RequestVote only if no other method could be RequestVote.
+    // `AskVote` means RequestVote only if no other name has "vote", and servers call no method such
+    // as `Elect`, which could be the real one.
     let has_single_vote_method = names.iter().filter(|name| mentions_vote(name)).count() == 1
         && names.iter().all(|name| {
             mentions_vote(name) || is_leader_method(name) || !is_called_by_server(name)

@@ -1,4 +1,4 @@
-//! Decides which readings of a run stay open, such as which fields may be the sender's term.
+//! Decides which readings remain possible. A *reading* is a guess, such as "`era` is the term".
 //!
 //! A wrong reading can fit a run more often than the true one does, so the best fit never wins. All
 //! plausible readings are kept, and a value is known only where they agree.
@@ -25,9 +25,10 @@ impl Evidence {
 
 /// Returns the readings that may be true.
 ///
-/// A reading that is confirmed and never refuted always stays, so a correct solution keeps its true
-/// one. A bug may refute the true reading. So a refuted reading stays too, if it is confirmed more
-/// often than it is refuted, and as often as any unrefuted reading is.
+/// Suppose that reading A fits 10 messages and contradicts none. It stays, and so does any other
+/// that fits some and contradicts none. B fits 12 and contradicts 1. It stays too, because a bug
+/// may have sent that message. C fits 9 and contradicts 1, so it is dropped for fitting less often
+/// than A. A reading that contradicts as many messages as it fits is always dropped.
 pub(super) fn plausible_readings<T>(readings: impl IntoIterator<Item = (T, Evidence)>) -> Vec<T> {
     let readings = Vec::from_iter(readings);
     let unrefuted = readings.iter().filter(|(_, one)| one.refutations == 0);

@@ -46,7 +46,9 @@ pub(super) fn identify_fields(snapshots: &mut RequestType, numbering: Numbering,
 }
 
 /// Returns the fields that could be `lastIncludedIndex`, and those that could be
-/// `lastIncludedTerm`. The two must name an entry that some AppendEntries carried.
+/// `lastIncludedTerm`. The two must name an entry that some AppendEntries carried. If entry 9 was
+/// sent with term 2, then `{ term: 3, a: 9, b: 2 }` has its index in `a` and that entry's term in
+/// `b`.
 fn infer_last_included_slots(
     snapshots: &RequestType,
     named_index: Option<usize>,
@@ -99,9 +101,10 @@ fn infer_last_included_slots(
 
 /// Returns the number to add to `lastIncludedIndex` so that it counts from 1.
 ///
-/// This is assumed to be the same as for `prevLogIndex`. Returns `None` if the AppendEntries that
-/// followed the snapshots suggest otherwise, or if the field could be a number of entries instead
-/// of an index.
+/// This is the offset of `prevLogIndex`, or `None` if there is doubt. Suppose that `prevLogIndex`
+/// counts from 1, and a snapshot has `last_index: 9`. If the leader continues with `prevLogIndex`
+/// 9, the two agree. If it only ever continues with 10, the snapshot may count from 0, or
+/// `nextIndex` may be wrong.
 fn measure_index_offset(
     snapshots: &RequestType,
     slot: usize,
@@ -136,6 +139,5 @@ fn measure_index_offset(
             }
         }
     }
-    // Another offset could be a convention, or a bug in nextIndex.
     numbering.index.filter(|_| offsets.is_empty())
 }

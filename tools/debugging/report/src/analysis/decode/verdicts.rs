@@ -1,9 +1,10 @@
 //! Infers which replies grant a vote or accept a request, for solutions whose replies have no
 //! `voteGranted` or `success` field.
 //!
-//! Replies are grouped by their [`Form`]. Figure 2 requires some requests to be accepted and others
-//! to be rejected, so the replies to those requests show what each form means. At most one form is
-//! classified as accepting, because the checkers treat an acceptance as a promise.
+//! Replies are grouped by their [`Form`], such as `Stored` or `Refused { hint }`. Figure 2 requires
+//! some requests to be accepted, such as a current leader's with `prevLogIndex` 0, and others to be
+//! rejected. Their replies show what each form means. At most one form is classified as accepting,
+//! because the checkers expect a server to keep whatever it has accepted.
 
 use super::column::only_item;
 use super::message::{Cell, Message, Schema};
@@ -195,6 +196,8 @@ pub(super) fn infer_verdicts(
     for (&form, counts) in &evidence {
         let never_elects = counts.failed_election_count >= MIN_REPLIES_IN_FAILED_ELECTIONS
             && counts.must_accept_count == 0;
+        // Once `Stored` is known to accept, `Refused` rejects if most evidence says so. Otherwise
+        // it must have answered a request from an old term, with no sign that it ever accepted.
         let is_rejecting = match accepting {
             Some(_) => {
                 never_elects
@@ -205,13 +208,14 @@ pub(super) fn infer_verdicts(
         };
         let is_same_term =
             counts.stale_count == 0 && counts.must_reject_count + counts.leader_backed_up_count > 0;
-        // A flag has only two values, so one of them settles the other.
+        // If `ok: true` accepts, `ok: false` rejects.
         let is_opposite = !form.is_enum
             && matches!(form.flags[..], [flag]
                 if accepting.is_some_and(|other| other.flags == [!flag]));
         let verdict = if accepting == Some(form) {
             Verdict::Accept
         } else if counts.named_flag == Some(true) {
+            // A name such as `Accepted` stands, unless such replies only ever seemed to reject.
             if counts.acceptance_score() > 0 || !is_rejecting {
                 continue;
             }
@@ -230,8 +234,11 @@ pub(super) fn infer_verdicts(
     verdicts
 }
 
-/// Whether the receiver's verdict is in replies of this `form` at all. They might only confirm that
-/// the request arrived, while the verdict travels in an RPC of its own.
+/// Whether replies of this `form` say more than that the request arrived.
+///
+/// A solution may answer every AppendEntries with `Received`, and send the verdict in another RPC.
+/// So if there are unknown RPCs, the requests that had to be rejected must all have got another
+/// form. Otherwise only a reply that is always `()`, or always a bare term, says nothing.
 fn carries_verdict(form: &Form, evidence: &EvidenceByForm<'_>, has_unknown_rpcs: bool) -> bool {
     let mut others = evidence.iter().filter(|(other, _)| **other != form);
     if has_unknown_rpcs {
@@ -271,8 +278,9 @@ fn find_accepting_form<'a>(kind: RpcKind, evidence: &EvidenceByForm<'a>) -> Opti
 
 /// Whether a rejection would have another form than this one.
 ///
-/// A buggy server may send this form when it should have rejected the request. That is tolerated if
-/// the solution has another form that rejects.
+/// Suppose that `Stored` answered a request that had to be rejected. If `Refused` answered another
+/// such request, that was a bug, and `Stored` still accepts. If every reply is `Stored`, it says
+/// nothing. `{ ok: true, next: 8 }` needs more evidence, because `next` may hold the verdict.
 fn is_distinct_from_rejection(
     kind: RpcKind,
     form: &Form,
@@ -299,9 +307,11 @@ fn is_distinct_from_rejection(
 }
 
 /// Whether replies of this `form` may accept or reject, depending on the value of an integer.
+///
+/// After entries 4 to 7, `{ next: 8 }` may accept while `{ next: 3 }` rejects. That is ruled out if
+/// the leader moved on after such replies, and `next` was always 0, or always equally far from the
+/// request's last index. In a reply to RequestVote, it is enough that the integer was always 0.
 fn may_have_verdict_in_integer(kind: RpcKind, form: &Form, counts: FormEvidence) -> bool {
-    // An integer that is 0 even after new entries were accepted says nothing about them.
-    // Neither does one that always follows from the request in the same way.
     let is_predictable =
         !form.has_nonzero_integer || counts.distances.is_some_and(|(low, high)| low == high);
     let is_constant_vote = kind == RpcKind::Vote && !form.has_nonzero_integer;
@@ -309,9 +319,10 @@ fn may_have_verdict_in_integer(kind: RpcKind, form: &Form, counts: FormEvidence)
         && !(is_predictable && (counts.leader_advanced_count > 0 || is_constant_vote))
 }
 
-/// Adds the evidence from replies to RequestVote. A reply must have granted the vote if a leader
-/// needed it for its majority. It must have denied the vote if it came from another candidate in
-/// that term.
+/// Adds the evidence from replies to RequestVote.
+///
+/// If server 0 of three won term 2 when its only reply was `Yes`, then `Yes` grants a vote. If
+/// server 2 was already campaigning in term 2 when the request arrived, its reply denies the vote.
 fn collect_vote_evidence<'a>(
     calls: &[(&RaftRpc, &'a Form)],
     observations: &Observations<'_>,
@@ -374,8 +385,12 @@ fn collect_vote_evidence<'a>(
     }
 }
 
-/// Adds the evidence from replies to AppendEntries. It comes from requests whose consistency check
-/// had to pass or had to fail, and from whether the leader then advanced or backed up.
+/// Adds the evidence from replies to AppendEntries.
+///
+/// - A request with `prevLogIndex` 0 must be accepted, unless the follower may be in a newer term.
+/// - Entries after index 7 must be rejected by a follower that never led, and was sent only five.
+/// - After the reply to entries 4 to 6, `prevLogIndex` 6 shows that the leader advanced, and
+///   `prevLogIndex` 2 that it backed up.
 fn collect_append_evidence<'a>(
     calls: &[(&RaftRpc, &'a Form)],
     observations: &Observations<'_>,
@@ -439,8 +454,8 @@ fn collect_append_evidence<'a>(
     }
 }
 
-/// Returns the index in the reply to `rpc`, minus the last index of the request. A reply without a
-/// positive index counts as reporting 0.
+/// Returns the index in the reply to `rpc`, minus the last index of the request. That is -1 if the
+/// reply to entries 4 to 6 confirms entry 5. A reply without a positive index confirms 0.
 ///
 /// Returns `None` if the log is too short for the result to be meaningful.
 pub(super) fn reported_distance(rpc: &RaftRpc) -> Option<i64> {

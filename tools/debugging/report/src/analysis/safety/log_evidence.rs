@@ -62,7 +62,10 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
     /// Returns the last entry that an incarnation of `server` must still have at time `until`,
     /// because the server had it earlier and no leader can have replaced it.
     ///
-    /// Only evidence from before `proved_before`, and from terms up to `max_term`, is considered.
+    /// Suppose that server 1 accepted entry 7 in term 2. It must keep that entry, even across a
+    /// restart, until a request arrives from a later leader that may lack it. A leader that merely
+    /// sent entry 7 may lose it in a restart. Only evidence from before `proved_before`, and from
+    /// terms up to `max_term`, is considered.
     pub(crate) fn last_required_entry(
         &self,
         server: usize,
@@ -122,6 +125,10 @@ impl<'r, 'a> CheckerInput<'r, 'a> {
 
     /// Returns the earliest time at which a newer leader, of a term up to `max_term`, may have
     /// replaced `entry` in the log of `server`.
+    ///
+    /// Suppose that entry 7 has term 2, and the leader of term 3 sends entries from index 6 on.
+    /// They may replace entry 7, unless that leader is known to have entry 7, or a later one, of
+    /// term 2.
     pub(crate) fn earliest_overwrite(
         &self,
         server: usize,
@@ -327,9 +334,11 @@ impl<'a> LogEvidence<'a> {
         }
     }
 
-    /// Whether the leader that sent `rpc` needed its own copy to commit entry `index`. It did if
-    /// the entry is from its term, too few followers had confirmed it, and no other server gave
-    /// the leader that commit index.
+    /// Whether the leader that sent `rpc` needed its own copy to commit entry `index`.
+    ///
+    /// If leader 0 of three commits entry 7 of its own term when only server 1 has confirmed it, it
+    /// counted itself. That does not follow if server 2 has confirmed the entry too, or if another
+    /// server may have told server 0 that entry 7 is committed.
     fn needed_own_copy_to_commit(
         &self,
         analysis: &Analysis<'a>,
@@ -372,6 +381,7 @@ impl<'a> LogEvidence<'a> {
         // newer term, because the term could have changed just before the reply was sent.
         let is_accepted_heartbeat = rpc.is_accepted() && rpc.entry_count == Some(0);
         if !is_accepted_heartbeat {
+            // A follower that rejects `prevLogIndex` 7 may delete entry 7 itself.
             let first_index = match rpc.kind {
                 RpcKind::Append if rpc.is_accepted() => rpc.index.map_or(0, |index| index + 1),
                 RpcKind::Append => rpc.index.unwrap_or(0),
@@ -410,8 +420,9 @@ impl<'a> LogEvidence<'a> {
         }
         let mut descending = replicated.clone();
         descending.sort_unstable_by_key(|index| Reverse(*index));
-        // An entry on a majority, counting the leader, is committed if it is from the leader's
-        // term. An entry on all servers can never be replaced, whatever its term.
+        // Suppose that four followers may have entries up to 9, 7, 4 and 4. Entry 7 is on a
+        // majority with the leader, so it is committed if it is from the leader's term. Entry 4 is
+        // on all servers, so it can never be replaced, whatever its term.
         let on_majority = descending
             .get((server_count / 2).saturating_sub(1))
             .copied()
@@ -452,7 +463,8 @@ impl<'a> LogEvidence<'a> {
         if rpc.is_from_leader() && rpc.from != rpc.to {
             let replicated = self.max_replicated.get(&term);
             let replicated = replicated.map_or(0, |indexes| indexes[rpc.to]);
-            // A number in the reply may also cover entries from other requests.
+            // A reply with `match_index: 9` may also confirm the entries of other requests, even if
+            // it rejects this one. So it counts for all that the follower may have accepted.
             let match_index = match rpc.accepted_up_to {
                 Some(_) if is_rejected || replicated > 0 => replicated,
                 Some(_) => u64::MAX,
@@ -470,7 +482,8 @@ impl<'a> LogEvidence<'a> {
         }
     }
 
-    /// Stores `prefix`, unless an earlier proof is at least as long and at least as durable.
+    /// Stores `prefix`, unless an earlier proof implies it. That a leader sent entry 9 does not
+    /// imply that it persisted entry 7, so a later proof of that is stored.
     fn add_matched_prefix(&mut self, server: usize, term: u64, prefix: MatchedPrefix<'a>) {
         let prefixes = self.matched.entry((server, term)).or_default();
         let comparable = prefixes
@@ -483,6 +496,11 @@ impl<'a> LogEvidence<'a> {
 
     /// Returns a diagnosis if `event` shows that a server considered an entry committed too early.
     /// A server shows this by applying the entry or, as the leader, by sending its commit index.
+    ///
+    /// Suppose that server 1 applies entry 7. If no leader can have committed that index, it is too
+    /// early. If the leader of term 3 may have, server 1 must also have that leader's entry 7, and
+    /// not an older one. So it must have led term 3 or a later term, or have accepted a request
+    /// that reaches index 7 from the leader of such a term.
     fn check_commit(&self, analysis: &Analysis<'a>, event: &ServerEvent<'a>) -> Option<Diagnosis> {
         let &ServerEvent { at, server, kind } = event;
         let (index, cause) = match kind {
@@ -514,8 +532,6 @@ impl<'a> LogEvidence<'a> {
             return Some(self.diagnose_early_commit(analysis, server, cause, index, None));
         };
 
-        // The entry may be committed. A leader of `commit_term` or later has the right entry, but a
-        // follower has it for sure only if it matched its log against such a leader up to `index`.
         if self.max_leader_term[server] >= commit_term {
             return None;
         }
@@ -576,8 +592,12 @@ impl<'a> LogEvidence<'a> {
         Some(diagnosis)
     }
 
-    /// Explains why `server` could not have committed entry `index` yet. `commit_term` is the
-    /// first term in which another leader may have committed that index, unknown to `server`.
+    /// Explains why `server` could not have committed entry `index` yet. `commit_term` is the first
+    /// term in which another leader may have committed that index, unknown to `server`.
+    ///
+    /// A server that has just restarted, or a follower that never sent the entry, cannot have
+    /// counted replicas. A leader whose entry 7 was on two of three servers counted an entry of an
+    /// old term. Otherwise the server miscounted.
     fn diagnose_early_commit(
         &self,
         analysis: &Analysis<'a>,

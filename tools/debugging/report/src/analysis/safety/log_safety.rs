@@ -51,6 +51,10 @@ pub(super) fn find_lost_entry(input: &CheckerInput<'_, '_>) -> Option<Diagnosis>
 
 /// Compares the last entry in a RequestVote RPC with the entries that the candidate must have, and
 /// then with those that the voter must have.
+///
+/// Suppose that server 1 accepted entry 7 in term 2. If it campaigns in term 3 with `lastLogIndex`
+/// 6 and `lastLogTerm` 2, it lost that entry. If it votes for a candidate with such a log, it lost
+/// the entry or compared the logs wrongly.
 fn check_logs_in_vote(
     input: &CheckerInput<'_, '_>,
     vote: &RaftRpc,
@@ -67,8 +71,9 @@ fn check_logs_in_vote(
     if let Some(incarnation) = vote.sender_incarnation
         && let Some(entry) = required_entry(vote.from, incarnation, vote.sent)
     {
-        // A stalled thread may describe the log as it was in an earlier election or Pre-Vote round
-        // of the same incarnation.
+        // A thread may have read the log for an earlier election, before entry 7 arrived, and then
+        // stalled. A restart rules that out. So does `lastLogTerm` 2, because an election that
+        // follows an entry of term 2 has a later term. A Pre-Vote round need not.
         let describes_current_log = entry.proof.incarnation < incarnation
             || (vote.index_term == entry.proof.rpc.term && !uses_pre_vote);
         let lacks_entry =
@@ -100,8 +105,8 @@ fn check_logs_in_vote(
         .or_else(|| diagnose_voter_log(input, vote, entry))
 }
 
-/// Returns a diagnosis if `entry` is newer than the request that carried it. The entry may then not
-/// have existed at the time of the vote, so that request is the violation.
+/// Returns a diagnosis if `entry` has term 3, say, but came in a request of term 2. The entry may
+/// then not have existed at the time of the vote, so that request is the violation.
 fn diagnose_proof_with_future_term(
     analysis: &Analysis<'_>,
     entry: RequiredEntry<'_>,
@@ -267,8 +272,8 @@ pub(crate) fn add_possible_causes_of_lost_entry(
 
 /// Finds a delayed AppendEntries that may have made `server` truncate `entry` from its log.
 ///
-/// That is the last one that it accepted after it had `entry` and before time `end`, if the
-/// request's entries end before `entry`.
+/// That is the last one that it accepted after it had `entry` and before time `end`, if the request
+/// ends too early. For example, it accepted entry 7, and then entries 4 and 5 again.
 pub(crate) fn find_late_append(
     analysis: &Analysis<'_>,
     server: usize,
@@ -376,6 +381,9 @@ pub(super) fn find_skipped_consistency_check(analysis: &Analysis<'_>) -> Option<
 
 /// Returns a diagnosis if the follower that accepted `rpc` cannot have had its `prevLogIndex`
 /// entry.
+///
+/// Suppose that server 1 accepted entries after `prevLogIndex` 7 with `prevLogTerm` 2. It can have
+/// that entry only if it led term 2, or if a request or a snapshot may have delivered it.
 fn check_prev_entry(
     analysis: &Analysis<'_>,
     rpc: &RaftRpc,
@@ -456,8 +464,8 @@ pub(super) fn find_changed_entry_term(analysis: &Analysis<'_>) -> Option<Diagnos
     })
 }
 
-/// Finds a request that mentions an entry whose term is too new. A leader has no entries from later
-/// terms, and a candidate has none from its own term either.
+/// Finds a request that mentions an entry whose term is too new, such as AppendEntries of term 3
+/// with an entry of term 4, or RequestVote of term 3 with `lastLogTerm` 3.
 pub(super) fn find_entry_from_future_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let rpcs = analysis.complete_raft_rpcs()?;
     rpcs.iter()
@@ -524,8 +532,8 @@ pub(super) fn find_premature_commit(input: &CheckerInput<'_, '_>) -> Option<Diag
 pub(crate) fn can_check_commit_indexes(input: &Analysis<'_>) -> bool {
     let rpcs = input.complete_raft_rpcs().unwrap_or_default();
     let mut leader_requests = rpcs.iter().filter(|rpc| rpc.is_from_leader()).peekable();
-    // The bounds hold only if every request was fully decoded. A commit index beyond the end of the
-    // leader's log suggests that the solution defines it differently from the paper.
+    // Every request must have been fully decoded. `leaderCommit` 8 from a leader that showed only
+    // seven entries suggests that the solution means something else by it, such as the next index.
     let is_understood = |rpc: &RaftRpc| {
         let log_end = input
             .sender_log(rpc)
@@ -586,9 +594,10 @@ pub(super) fn find_conflicting_apply(analysis: &Analysis<'_>) -> Option<Diagnosi
         })
 }
 
-/// Returns a diagnosis if a server applied an entry that it should have replaced, because it had
-/// accepted AppendEntries from a leader with a different entry at that index. `applied_term` is the
-/// term of the applied entry.
+/// Returns a diagnosis if a server applied an entry of `applied_term` that it should have replaced.
+///
+/// Suppose that server 1 has command x at index 7, from term 2. It accepts a request that reaches
+/// index 7 from the leader of term 3, whose own entry 7 has term 3. It must then not apply x.
 fn check_applied_entry(
     analysis: &Analysis<'_>,
     apply: &CommandEvent,
@@ -623,8 +632,8 @@ fn check_applied_entry(
     if Some(applied_term) > append.term {
         return None;
     }
-    // The consistency check covers earlier entries only if the leader's own log is valid. If its
-    // terms decrease between `index` and prevLogIndex, even a correct follower may accept.
+    // If the request has `prevLogIndex` 8 with `prevLogTerm` 2, although the leader's entry 7 has
+    // term 3, the leader's log is broken. A correct follower may then accept it and keep x.
     let carried_entry = append.index < Some(index);
     if !carried_entry
         && append
@@ -694,8 +703,8 @@ fn check_applied_entry(
 /// Whether a server may have committed the entry of `apply` while it was the leader, rightly or
 /// not.
 ///
-/// Each further follower that accepts the entry may make it do so. Its next request then shows
-/// whether it did.
+/// Suppose that it led term 2, and heard that a further follower had accepted entry 7. It may have
+/// committed the entry then, unless a later request of term 2 still had `leaderCommit` 6 or less.
 fn may_have_committed_as_leader(analysis: &Analysis<'_>, apply: &CommandEvent) -> bool {
     let requests = || {
         let rpcs = analysis.rpcs.iter();
@@ -720,6 +729,9 @@ fn may_have_committed_as_leader(analysis: &Analysis<'_>, apply: &CommandEvent) -
 
 /// Returns a diagnosis if a server replaced an entry, restarted, and then applied the old entry
 /// although no leader had sent it again. `applied_term` is the term of the applied entry.
+///
+/// Suppose that server 1 has command x at index 7, from term 2, and confirms entry 7 of term 3. If
+/// it restarts and applies x, it did not persist the new entry, or never stored it.
 fn check_entry_restored_by_restart(
     analysis: &Analysis<'_>,
     apply: &CommandEvent,

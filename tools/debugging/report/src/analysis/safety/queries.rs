@@ -112,6 +112,10 @@ impl<'a> Analysis<'a> {
 
     /// Returns an earlier RPC that shows that the follower had the entry at the `prevLogIndex` of a
     /// `rejected` AppendEntries. An RPC with entries is preferred to a heartbeat.
+    ///
+    /// Suppose that server 1 accepted entry 7 of term 2, and later rejected `prevLogIndex` 7 with
+    /// `prevLogTerm` 2. The first RPC is proof if one leader sent both in one term. Otherwise entry
+    /// 7 may have been replaced in between, unless server 1 knew that it was committed.
     pub(crate) fn find_proof_of_prev_entry(&self, rejected: &RaftRpc) -> Option<&'a RaftRpc> {
         let index = rejected.index?;
         let is_committed = self.knows_committed(rejected.to, index, rejected.sent);
@@ -129,8 +133,6 @@ impl<'a> Analysis<'a> {
                 // This is `None` for a vote, because a voter need not have the candidate's entries.
                 _ => rpc.confirmed_index(),
             };
-            // A leader never replaces entries that the follower confirmed to it, and no leader
-            // replaces committed entries.
             let is_still_there = is_same_leader || is_committed;
             rpc.to == rejected.to
                 && matched_index >= Some(index)

@@ -81,7 +81,8 @@ impl LeadersByTerm {
     }
 
     /// Returns how relevant it is to the failure that `server` went back from `newer_term` to
-    /// `older_term`. Doing so may let it vote again in any term in between.
+    /// `older_term`. If the test failed because servers 0 and 2 both led term 5, then server 1's
+    /// return from term 5 to term 4 led to that if it voted for both.
     pub(super) fn lost_term_relevance(
         &self,
         analysis: &Analysis<'_>,

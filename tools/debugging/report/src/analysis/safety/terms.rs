@@ -18,6 +18,11 @@ pub(crate) const STALE_SNAPSHOT_TERM_HELP: &str =
     "in InstallSnapshot, return at once if the request's term is older than currentTerm";
 
 /// Finds a server that accepted a request from an older term, or that lost its term in a restart.
+///
+/// Suppose that server 1 was seen in term 5. It must not accept a request of term 4 that arrives
+/// later. After a restart, that holds only if it had accepted a request of term 5, and so had to
+/// persist that term. Only after such a restart is it also wrong to send a request of term 4,
+/// because otherwise a stalled thread may send it late.
 pub(super) fn find_term_regression(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     // Collect the facts that have a lower term than an earlier one. Most tests have none.
     let mut highest_terms = vec![0; analysis.servers.count];
@@ -170,8 +175,8 @@ fn collect_cast_votes<'a>(analysis: &'a Analysis<'_>) -> Vec<CastVote<'a>> {
             });
         }
     }
-    // Requesting votes does not prove that a candidate voted for itself. But a leader that needed
-    // its own vote for a majority must have cast and persisted it.
+    // Requesting votes does not prove that a candidate voted for itself. But if server 0 of three
+    // became the leader with one other vote, it must have cast and persisted its own.
     if analysis.covers(Source::RaftRpcs, TEST_START) {
         for leader in first_leader_facts(analysis) {
             if !analysis.is_majority(possible_voters(analysis, leader).len())
@@ -259,7 +264,8 @@ fn diagnose_double_vote(
     Some(diagnosis)
 }
 
-/// Finds a server that acted as the leader without votes from a majority.
+/// Finds a server that acted as the leader without votes from a majority. For example, server 0 of
+/// five sent AppendEntries in term 3, when only one reply that may be a vote had reached it.
 pub(super) fn find_leader_without_majority(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let rpcs = analysis.complete_raft_rpcs()?;
     let mut all_vote_requests = rpcs.iter().filter(|rpc| rpc.kind == RpcKind::Vote);
@@ -334,9 +340,11 @@ fn diagnose_unelected_leader(analysis: &Analysis<'_>, leader: &Fact<'_>) -> Diag
         )
 }
 
-/// Returns a diagnosis if a server only seems to have led a term because it put the wrong term in a
-/// request. That is the case if the server had already sent a request with a later term, and if it
-/// never campaigned in this term or took this term from its snapshot.
+/// Returns a diagnosis if a server only seems to have led a term because a request had a wrong
+/// term.
+///
+/// Suppose that server 0 sent AppendEntries with term 5, and then InstallSnapshot with term 2. The
+/// 2 is a mistake if server 0 never campaigned in term 2, or if it is also the `lastIncludedTerm`.
 fn diagnose_request_with_wrong_term(
     analysis: &Analysis<'_>,
     claim: &Fact<'_>,
