@@ -109,10 +109,8 @@ const ELECTION_CHECKERS: &[Checker] = checkers! {
         "The server with the best log never times out.",
 };
 
-/// Checkers for terms that end too soon, or that a leader stays in for too long.
+/// Checkers for terms that end too soon.
 const TERM_CHECKERS: &[Checker] = checkers! {
-    elections::find_leader_ignoring_newer_term:
-        "A leader does not step down after it sees a newer term.",
     election_pace::find_hasty_elections:
         "A server starts one election after another without waiting for a timeout.",
     elections::find_missing_timer_reset:
@@ -121,8 +119,10 @@ const TERM_CHECKERS: &[Checker] = checkers! {
         "Leaders send no regular heartbeats, so their followers time out.",
 };
 
-/// Checkers for a server that sends nothing while it waits for a reply.
-const BLOCKING_CHECKERS: &[Checker] = checkers! {
+/// Checkers for a sender that mishandles replies, which can hold up any step that needs an RPC.
+const REPLY_CHECKERS: &[Checker] = checkers! {
+    elections::find_leader_ignoring_newer_term:
+        "A leader does not step down after it sees a newer term.",
     elections::find_sequential_rpcs:
         "A server waits for one reply before it sends the next request.",
     elections::find_servers_without_parallel_rpcs:
@@ -152,7 +152,7 @@ const CATCH_UP_CHECKERS: &[Checker] = checkers! {
 pub(crate) const LIVENESS_CHECKERS: [&[Checker]; 4] = [
     ELECTION_CHECKERS,
     TERM_CHECKERS,
-    BLOCKING_CHECKERS,
+    REPLY_CHECKERS,
     CATCH_UP_CHECKERS,
 ];
 
@@ -232,11 +232,11 @@ fn explain_missing_step(
     let checkers: &[&[Checker]] = match step {
         Some(Step::Start | Step::TakeCommand | Step::Apply | Step::Reply) => &[],
         Some(Step::AskForVotes | Step::GetMajority | Step::ClaimToLead) => {
-            &[TERM_CHECKERS, BLOCKING_CHECKERS, ELECTION_CHECKERS]
+            &[TERM_CHECKERS, REPLY_CHECKERS, ELECTION_CHECKERS]
         }
-        Some(Step::SendAppendEntries | Step::Commit) => &[BLOCKING_CHECKERS],
-        Some(Step::SendEntry | Step::AcceptEntry) => &[BLOCKING_CHECKERS, CATCH_UP_CHECKERS],
-        Some(Step::KeepLeading) | None => &[TERM_CHECKERS, BLOCKING_CHECKERS, CATCH_UP_CHECKERS],
+        Some(Step::SendAppendEntries | Step::Commit) => &[REPLY_CHECKERS],
+        Some(Step::SendEntry | Step::AcceptEntry) => &[REPLY_CHECKERS, CATCH_UP_CHECKERS],
+        Some(Step::KeepLeading) | None => &[TERM_CHECKERS, REPLY_CHECKERS, CATCH_UP_CHECKERS],
         Some(Step::TakeRequest) => return explain_service(REQUEST_CHECKERS),
         Some(Step::Decode) => return explain_service(DECODING_CHECKERS),
     };

@@ -191,6 +191,12 @@ impl Wait<'_, '_, '_> {
         match self.follow_to_follower(command, seen, server, requests) {
             Replica::Missing(stall) => Some(Progress::Stalled(stall)),
             Replica::Accepted(rpc) if are_commit_indexes_known(requests) => {
+                // A new leader cannot announce the commit until it has an entry of its own.
+                if !requests.iter().any(|rpc| command.is_announced_by(rpc))
+                    && let Some(stall) = find_short_term(command)
+                {
+                    return Some(Progress::Stalled(stall));
+                }
                 let accepted_at = rpc.answered?;
                 let sentence = format!(
                     "Server {server} accepted {name} at {}, but no leaderCommit that it accepted \
@@ -227,7 +233,8 @@ impl Wait<'_, '_, '_> {
             };
         }
 
-        let is_rejected = |rpc: &&RaftRpc| self.analysis.is_rejected_in_same_term(rpc);
+        let is_rejected =
+            |rpc: &&RaftRpc| rpc.kind == RpcKind::Append && rpc.is_granted == Some(false);
         let last_answer = requests().rfind(|rpc| rpc.answered.is_some());
         let last_rejection = carriers()
             .rfind(is_rejected)
@@ -262,7 +269,7 @@ impl Wait<'_, '_, '_> {
     }
 }
 
-/// Returns a stall if the leader of a command that is not committed had too little time for that.
+/// Returns a stall if the leader of `command` had too little time to announce its commit.
 fn find_short_term(command: &Command) -> Option<Stall> {
     let leader = &command.leader;
     let ended_by = leader.ended_by?;
