@@ -135,7 +135,7 @@ impl Citation {
     }
 }
 
-/// An RPC whose stages can be cited. If it never got to a stage, the one before is cited instead.
+/// An RPC whose stages can be cited. If it never got to a stage, an earlier one is cited.
 pub(crate) trait CitableRpc {
     /// Cites `stage`, if the RPC got that far.
     fn cite_stage(&self, stage: RpcStage) -> Option<Citation>;

@@ -129,7 +129,10 @@ impl Coverage {
     }
 }
 
-/// Whether `rpc` belongs to `source`, but its kind or its term is unknown.
+/// Whether `rpc` could hide an event of `source`, which is one of [`Source::SERVER_RPCS`].
+///
+/// An unknown `Ping { n: 3 }` is a gap in `Rpcs` and `RaftRpcs`, but not in `Entries`. A Pre-Vote
+/// changes no state, so its term is not needed.
 fn is_gap_in(source: Source, rpc: &RaftRpc) -> bool {
     let is_recognized = match rpc.kind {
         RpcKind::PreVote => true,

@@ -7,8 +7,9 @@
 //! - A request shows the sender's state at some time before it was sent. That state need not have
 //!   been persisted.
 //! - A reply shows the receiver's state at some time after the request arrived. If the reply
-//!   accepts the request, that state was persisted before the reply was sent. A rejection promises
-//!   nothing.
+//!   grants a vote or accepts AppendEntries, that state was persisted before the reply was sent. A
+//!   rejection promises nothing. Nor does a reply to InstallSnapshot, because a server that has
+//!   committed entry 9 acknowledges a snapshot up to entry 5 without installing it.
 //!
 //! Facts with different terms became true in the order of their terms, whatever their times.
 

@@ -28,7 +28,7 @@ pub(crate) struct RaftRpc {
     /// thread of a crashed server proves nothing about the restarted server.
     pub(crate) sender_incarnation: Option<usize>,
     /// The receiver's incarnation, or `None` if it never replied or crashed first. If this is set,
-    /// the receiver must have persisted anything that it accepted.
+    /// the receiver must have persisted any vote or entries that it accepted.
     pub(crate) receiver_incarnation: Option<usize>,
     pub(crate) kind: RpcKind,
     /// Whether `kind` was inferred and says that the sender leads the term, although `get_state`

@@ -120,7 +120,7 @@ impl Verdict {
 /// that got a reply of this form.
 #[derive(Clone, Copy, Default)]
 struct FormEvidence {
-    /// Requests that had to be accepted.
+    /// Requests that had to be accepted. If early RPCs are missing, each advance counts here too.
     must_accept_count: usize,
     /// Requests after which the leader moved on to the next entries.
     leader_advanced_count: usize,
@@ -388,9 +388,12 @@ fn collect_vote_evidence<'a>(
 /// Adds the evidence from replies to AppendEntries.
 ///
 /// - A request with `prevLogIndex` 0 must be accepted, unless the follower may be in a newer term.
-/// - Entries after index 7 must be rejected by a follower that never led, and was sent only five.
-/// - After the reply to entries 4 to 6, `prevLogIndex` 6 shows that the leader advanced, and
-///   `prevLogIndex` 2 that it backed up.
+/// - Entries after index 7 must be rejected by a follower that was sent only five, unless it created
+///   the others as a leader. So `get_state` must never have shown it as one. Polling can miss a
+///   leader, so another server must also be known to have led the term in `prevLogTerm`.
+/// - After the reply to entries 4 to 6, `prevLogIndex` 2 shows that the leader backed up, and
+///   `prevLogIndex` 6 that it advanced. The latter does not count if the follower may be in a newer
+///   term, because it then rejects everything, while a leader that pipelines still advances.
 fn collect_append_evidence<'a>(
     calls: &[(&RaftRpc, &'a Form)],
     observations: &Observations<'_>,
@@ -409,6 +412,7 @@ fn collect_append_evidence<'a>(
                 let newest = newest_terms.entry(server).or_insert(None);
                 *newest = earlier.term.max(*newest);
             }
+            // A request's own entries cannot supply its `prevLogIndex`, so they are added below.
             if earlier.number != rpc.number {
                 update_highest_received_index(&mut received, earlier);
             }

@@ -409,6 +409,7 @@ impl<'a> LogEvidence<'a> {
             .entry(term)
             .or_insert_with(|| vec![0; server_count]);
         let committed = self.max_committed.entry(term).or_default();
+        // A snapshot has only committed entries.
         if rpc.kind == RpcKind::Snapshot {
             update_max(committed, rpc.index);
         }
@@ -420,9 +421,10 @@ impl<'a> LogEvidence<'a> {
         }
         let mut descending = replicated.clone();
         descending.sort_unstable_by_key(|index| Reverse(*index));
-        // Suppose that four followers may have entries up to 9, 7, 4 and 4. Entry 7 is on a
-        // majority with the leader, so it is committed if it is from the leader's term. Entry 4 is
-        // on all servers, so it can never be replaced, whatever its term.
+        // The leader's own element stays 0, so five servers may give [9, 7, 4, 4, 0]. A majority
+        // needs two followers, so entry 7 (position 1) may be committed, unless it is known to be
+        // from an older term. Entry 4 (position 3) may be on all servers, and could then never be
+        // replaced, whatever its term.
         let on_majority = descending
             .get((server_count / 2).saturating_sub(1))
             .copied()

@@ -464,8 +464,8 @@ pub(super) fn find_changed_entry_term(analysis: &Analysis<'_>) -> Option<Diagnos
     })
 }
 
-/// Finds a request that mentions an entry whose term is too new, such as AppendEntries of term 3
-/// with an entry of term 4, or RequestVote of term 3 with `lastLogTerm` 3.
+/// Finds AppendEntries or RequestVote that mentions an entry whose term is too new. In term 3, that
+/// is an entry of term 4, or `lastLogTerm` 3. InstallSnapshot is not checked.
 pub(super) fn find_entry_from_future_term(analysis: &Analysis<'_>) -> Option<Diagnosis> {
     let rpcs = analysis.complete_raft_rpcs()?;
     rpcs.iter()
