@@ -9,8 +9,9 @@ use crate::analysis::raft_rpc::RaftRpc;
 use crate::explain::applied_logs::{
     Divergence, Origin, OutOfOrderApply, find_snapshot_source, has_snapshot_by,
 };
+use crate::explain::handling::HandlerRun;
 use crate::explain::service_analysis::ServiceAnalysis;
-use crate::explain::trace::WriteFault;
+use crate::explain::trace::{Delivery, WriteFault};
 use record::ServiceEvent;
 use std::time::Duration;
 
@@ -61,39 +62,60 @@ pub(super) fn find_diverging_logs(analysis: &ServiceAnalysis<'_, '_>) -> Option<
     Some(diagnosis)
 }
 
-/// Returns the command that was applied out of log order and that best explains the failure.
+/// Calls `diagnose` with the command that was applied out of log order and that best explains the
+/// failure.
 ///
-/// If a Get lacks the write at index 7, that is a jump over index 7, such as from 5 to 9. One on the
-/// server that answered the Get comes first, but a server may also have got its state in another's
-/// snapshot. A jump from 10 to 14 explains nothing, because that server had the write.
-pub(super) fn find_relevant_jump<'a>(
+/// If a Get lacks the write at index 7, that is a jump over index 7, such as from 5 to 9. One on
+/// the server that answered the Get comes first, but a server may also have got its state in
+/// another's snapshot. A jump from 10 to 14 shows the same bug at best, so it is used only if
+/// nothing shows that the Get's server skipped the write.
+pub(super) fn diagnose_relevant_jump<'a>(
     analysis: &ServiceAnalysis<'_, 'a>,
-) -> Option<OutOfOrderApply<'a>> {
-    let logs = analysis.applied_logs();
+    diagnose: impl FnOnce(OutOfOrderApply<'a>) -> Option<Diagnosis>,
+) -> Option<Diagnosis> {
     let trace = analysis.trace();
-    let missing_index = trace
+    let missing = trace
         .and_then(|trace| trace.write_with(WriteFault::Missing))
-        .and_then(|write| write.committed_entry(analysis.command_log())?.index);
+        .and_then(|write| write.committed_entry(analysis.command_log()));
+    let reader = trace
+        .and_then(|trace| HandlerRun::from_request(trace.wrong_get()?.final_attempt()?.request));
+    let find = |is_match: &dyn Fn(&OutOfOrderApply<'_>) -> bool| {
+        let logs = analysis.applied_logs();
+        let server = reader.as_ref().map(|reader| reader.server);
+        logs.find_out_of_order_apply(analysis, |j| {
+            is_match(j) && Some(j.command.server) == server
+        })
+        .or_else(|| logs.find_out_of_order_apply(analysis, is_match))
+    };
     let may_explain = |jump: &OutOfOrderApply<'_>| {
         let is_repeat = jump.index <= jump.last_applied;
         let skipped = jump.last_applied + 1..jump.index;
-        is_repeat || missing_index.is_none_or(|index| skipped.contains(&index))
+        let index = missing.and_then(|entry| entry.index);
+        is_repeat || index.is_none_or(|index| skipped.contains(&index))
     };
-    let reader = trace.and_then(|trace| trace.wrong_get()?.final_attempt()?.request.server);
-    let is_on_reader = |jump: &OutOfOrderApply<'_>| Some(jump.command.server) == reader;
-    logs.find_out_of_order_apply(analysis, |jump| may_explain(jump) && is_on_reader(jump))
-        .or_else(|| logs.find_out_of_order_apply(analysis, may_explain))
+    if let Some(jump) = find(&may_explain) {
+        return diagnose(jump);
+    }
+    let delivery = missing
+        .zip(reader.as_ref())
+        .map(|(entry, reader)| analysis.delivery(entry, reader.server, reader.answered));
+    if matches!(delivery, Some(Delivery::Skipped(_))) {
+        return None;
+    }
+    let note = "the missing write is not among the skipped entries, but may have been lost likewise";
+    Some(diagnose(find(&|_| true)?)?.note(note.to_string()))
 }
 
 /// Finds a key/value server that skipped entries, or that applied some again.
 pub(super) fn find_skipped_or_repeated_entry(
     analysis: &ServiceAnalysis<'_, '_>,
 ) -> Option<Diagnosis> {
-    let jump = find_relevant_jump(analysis)?;
-    Some(match jump.origin {
-        Origin::Start => diagnose_skip_at_start(analysis, jump),
-        Origin::Command(previous) => diagnose_out_of_order_apply(analysis, jump, previous),
-        Origin::Snapshot(restored) => diagnose_skip_after_snapshot(analysis, jump, restored),
+    diagnose_relevant_jump(analysis, |jump| {
+        Some(match jump.origin {
+            Origin::Start => diagnose_skip_at_start(analysis, jump),
+            Origin::Command(previous) => diagnose_out_of_order_apply(analysis, jump, previous),
+            Origin::Snapshot(restored) => diagnose_skip_after_snapshot(analysis, jump, restored),
+        })
     })
 }
 

@@ -1,6 +1,6 @@
 //! Checkers for a snapshot that Raft acknowledged, but that the service never restored.
 
-use super::applied_order::{diagnose_snapshot_gap, find_relevant_jump};
+use super::applied_order::{diagnose_relevant_jump, diagnose_snapshot_gap};
 use super::service_evidence::{
     CONSECUTIVE_ENTRIES_HELP, EITHER_LAYER_NOTE, EVERY_ENTRY_HELP, STATE_MACHINE_RULE,
     UNDECODED_ENTRY_NOTE, is_stuck_since,
@@ -10,7 +10,7 @@ use crate::analysis::coverage::Source;
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::raft_rpc::RaftRpc;
 use crate::analysis::text::format_time;
-use crate::explain::applied_logs::find_snapshot_source;
+use crate::explain::applied_logs::{OutOfOrderApply, find_snapshot_source};
 use crate::explain::command_log::LogEntry;
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::Delivery;
@@ -22,7 +22,13 @@ const RESTORE_RULE: &str =
 
 /// Finds a service that skipped the entries in an acknowledged snapshot without restoring it.
 pub(super) fn find_skipped_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
-    let jump = find_relevant_jump(analysis)?;
+    diagnose_relevant_jump(analysis, |jump| diagnose_jump_over_snapshot(analysis, jump))
+}
+
+fn diagnose_jump_over_snapshot(
+    analysis: &ServiceAnalysis<'_, '_>,
+    jump: OutOfOrderApply<'_>,
+) -> Option<Diagnosis> {
     let ServiceEvent { server, at, .. } = *jump.command;
     let started = analysis.incarnation_start_time(server, at)?;
     let snapshot = acknowledged_snapshots(analysis, server, started).rfind(|rpc| {

@@ -11,7 +11,9 @@ use std::time::Duration;
 /// A command that a leader was given.
 #[derive(Clone, Copy)]
 pub(super) struct Command {
+    /// The leader that has to commit it. Any leader can finish the work on a committed entry.
     pub(super) leader: Leadership,
+    pub(super) given_to: usize,
     pub(super) given_at: Duration,
     /// The index that its entry has in the RPCs, if that is known.
     pub(super) index: Option<u64>,
@@ -35,11 +37,7 @@ impl Command {
     /// Returns the start of a sentence, such as "Leader 1 was given entry 3 at 0.5 s".
     fn describe(&self) -> String {
         let at = seconds(self.given_at);
-        format!(
-            "Leader {} was given {} at {at}",
-            self.leader.server,
-            self.name()
-        )
+        format!("Leader {} was given {} at {at}", self.given_to, self.name())
     }
 
     fn was_only_given(&self) -> Progress {
@@ -169,9 +167,14 @@ impl Wait<'_, '_, '_> {
         // A follower commits only up to the last entry of the request (Figure 2, step 5).
         let tells_server =
             |rpc: &RaftRpc| rpc.to == server && may_be_accepted(rpc) && command.may_be_within(rpc);
-        let announcement = requests
-            .iter()
-            .find(|rpc| command.is_announced_by(rpc) && (rpc.from == server || tells_server(rpc)));
+        let started_at = self
+            .analysis
+            .incarnation_start_time(server, self.analysis.end)?;
+        let announcement = requests.iter().find(|rpc| {
+            rpc.sent >= started_at
+                && command.is_announced_by(rpc)
+                && (rpc.from == server || tells_server(rpc))
+        });
         if let Some(rpc) = announcement {
             let source = rpc.cite_message_of(server);
             let seen = format!(
@@ -184,7 +187,7 @@ impl Wait<'_, '_, '_> {
                 .is_overdue(source.time())
                 .then_some(Progress::Seen(seen, Some(source)));
         }
-        if server == command.leader.server {
+        if server == command.given_to {
             return Some(command.was_only_given());
         }
         let seen = format!("The other servers committed {name}");

@@ -18,22 +18,35 @@ impl<'a> Wait<'_, '_, 'a> {
         if !analysis.covers(Source::Commands, self.since) {
             return None;
         }
-        let events = || analysis.servers.marks.iter().filter(|e| e.at >= self.since);
-        let (applies, starts): (Vec<_>, Vec<_>) = events().partition(|event| event.is_applied());
+        let events = analysis.servers.marks.iter();
+        let (applies, starts): (Vec<_>, Vec<_>) = events.partition(|event| event.is_applied());
         let applied = BTreeSet::from_iter(applies.iter().map(|e| (e.index, &e.command)));
         let commands = starts.iter().filter_map(|start| {
+            let is_committed = applied.contains(&(start.index, &start.command));
+            let leader = self.leadership_at(start.server, start.at);
+            let leader = leader.filter(|_| start.at >= self.since);
             let command = Command {
-                leader: *self.leadership_at(start.server, start.at)?,
+                leader: *leader.or(self.leaderships.last().filter(|_| is_committed))?,
+                given_to: start.server,
                 given_at: start.since,
                 index: Some(start.index).filter(|_| analysis.indexes_match_tests()),
-                is_committed: applied.contains(&(start.index, &start.command)),
+                is_committed,
                 source: Some(Citation::of_command(start)),
             };
             Some((command, *start))
         });
-        let Some((command, start)) = self.choose_command(commands.collect()) else {
-            return self.follow_idle_leader(|leader| self.find_rejected_start(leader));
-        };
+        let mut commands = Vec::from_iter(commands);
+        // A command from before the wait matters only if the leader has none of its own to work on.
+        if commands.iter().any(|(_, start)| start.at >= self.since) {
+            commands.retain(|(_, start)| start.at >= self.since);
+        }
+        let chosen = self.choose_command(commands);
+        if chosen.is_none_or(|(_, start)| start.at < self.since)
+            && let Some(stall) = self.follow_idle_leader(|leader| self.find_rejected_start(leader))
+        {
+            return Some(stall);
+        }
+        let (command, start) = chosen?;
         // If `start` returned a wrong index, the command was applied all the same.
         let is_same_or_later = |apply: &&CommandEvent| {
             apply.at >= start.since
@@ -132,13 +145,13 @@ impl<'a> Wait<'_, '_, 'a> {
         let call = entry.call;
         let is_committed = self.analysis.command_log().fate(entry) == Fate::Committed;
         let mut leaderships = self.leaderships.iter();
-        // Any leader can finish the work on a committed entry.
         let leader = leaderships
             .rfind(|led| Some(led.term) == entry.term)
             .or_else(|| self.leadership_at(call.server, call.at))
             .or(self.leaderships.last().filter(|_| is_committed))?;
         Some(Command {
             leader: *leader,
+            given_to: call.server,
             given_at: call.at,
             index: entry.index,
             is_committed,

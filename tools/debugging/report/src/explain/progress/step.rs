@@ -49,7 +49,8 @@ impl Step {
                  after a lost election, and after stepping down (docs/lab2.md, part 2A, step 4)"
             }
             Step::GetMajority => {
-                "check when `request_vote` grants a vote (docs/lab2.md, part 2A, step 3)"
+                "check the fields of RequestVote, when a vote is granted, and that every server's \
+                 timer fires (docs/lab2.md, part 2A, steps 3 and 4; part 2B, step 5)"
             }
             Step::ClaimToLead => {
                 "a candidate leads once a majority has voted for it, counting itself, and a voter \
