@@ -16,6 +16,7 @@ git ls-files course/minimal | while IFS= read -r source; do
   cp "$source" "${path%.in}"
 done
 cp tools/testing/harness/src/parent/capacity.rs "$handout/raft/tests/support/side-by-side"
+cp tools/testing/tables/src/*.rs "$handout/raft/tests/support/tables"
 
 for path in "$handout"/*/tests/test_test.rs; do
   if ! grep -qxF "$TEST_FILE_MARK" "$path"; then

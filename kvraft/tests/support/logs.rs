@@ -61,9 +61,8 @@ pub fn check_logs_are_trimmed(cfg: &Config) {
             let seconds = polls_waited / 1000;
             panic!(
                 "logs were not trimmed ({size} > 2*{max})\n  \
-                 server {server}'s log is {condition} after {seconds} s without requests\n  \
-                 help: take a snapshot when Raft's state reaches maxraftstate ({max} bytes){}",
-                describe_state_and_snapshot_sizes(cfg)
+                 server {server}'s log is {condition} after {seconds} s without requests\n  {}",
+                advise_on_trimming(cfg, max)
             );
         }
         sleep(LOG_SIZE_POLL_INTERVAL);
@@ -85,15 +84,15 @@ pub fn check_snapshot_sizes(cfg: &Config, max_bytes: usize) {
     }
 }
 
-/// Lists the size of each server's Raft state and snapshot, one server per line.
-fn describe_state_and_snapshot_sizes(cfg: &Config) -> String {
-    let snapshot_sizes = cfg.snapshot_sizes();
-    let mut text = String::new();
-    for (i, state) in cfg.raft_state_sizes().into_iter().enumerate() {
-        let snapshot = snapshot_sizes[i];
-        text += &format!("\n  server {i}: Raft's state {state} bytes, snapshot {snapshot} bytes");
+/// Returns the help for a log that stays too large. It depends on whether a snapshot exists.
+fn advise_on_trimming(cfg: &Config, max: usize) -> String {
+    if cfg.snapshot_sizes().iter().all(|size| *size == 0) {
+        return format!(
+            "help: take a snapshot when Raft's state reaches maxraftstate ({max} bytes)"
+        );
     }
-    text
+    "help: check that the service keeps applying entries, and that each snapshot trims the log"
+        .to_string()
 }
 
 /// Sleeps for `duration` while clients work, and checks that some server keeps trimming its log.
@@ -129,10 +128,9 @@ pub fn sleep_watching_logs(cfg: &Config, duration: Duration) {
         assert!(
             polls < MAX_POLLS_WITHOUT_PROGRESS,
             "logs were not trimmed while clients were working\n  \
-             for {} s, every log stayed above 2*{max} bytes, and none shrank\n  \
-             help: take a snapshot when Raft's state reaches maxraftstate ({max} bytes){}",
+             for {} s, every log stayed above 2*{max} bytes, and none shrank\n  {}",
             MAX_POLLS_WITHOUT_PROGRESS / 1000,
-            describe_state_and_snapshot_sizes(cfg)
+            advise_on_trimming(cfg, max)
         );
         previous_sizes = sizes;
         sleep(LOG_SIZE_POLL_INTERVAL);

@@ -250,9 +250,8 @@ fn check_catches_up(cfg: &Config, server: usize, index: usize) {
         record::focus_on_server(server);
         panic!(
             "server {server} did not catch up with the others\n  \
-             the test waited {} s for it to deliver entry {index}, or a snapshot with that entry{}",
-            CATCH_UP_TIMEOUT.as_secs(),
-            cfg.describe_servers()
+             the test waited {} s for it to deliver entry {index}, or a snapshot with that entry",
+            CATCH_UP_TIMEOUT.as_secs()
         );
     }
 }

@@ -125,6 +125,9 @@ pub struct Failure {
     pub diagnosis: Option<Explanation>,
     /// Further facts from the test, and the backtrace.
     pub details: String,
+    /// The table of servers and the table of RPCs.
+    #[serde(default)]
+    pub tables: String,
     /// Bugs that the failure is not about.
     pub notes: String,
     /// Facts that are too long for a terminal, such as a full thread dump.
@@ -279,6 +282,7 @@ impl Failure {
         }
         parts.extend([
             &mut self.details,
+            &mut self.tables,
             &mut self.notes,
             &mut self.appendix,
             &mut self.events,
@@ -301,7 +305,7 @@ impl fmt::Display for Failure {
         if !explanation.is_empty() && self.details.starts_with(' ') {
             parts.push(DETAILS_HEADING);
         }
-        parts.extend([self.details.as_str(), &self.notes]);
+        parts.extend([self.details.as_str(), self.tables.trim_end(), &self.notes]);
         if !self.appendix.is_empty() {
             parts.extend(["Further details:", &self.appendix]);
         }

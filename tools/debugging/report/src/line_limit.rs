@@ -1,10 +1,11 @@
 //! Shortens a failure for the terminal. The log and the failure report have all of it.
 //!
-//! Evidence outranks the limit. Only repeats, healthy traffic, the rule and the test's further
-//! details are cut, so a failure that has much to show stays longer than the limit.
+//! Evidence and the tables outrank the limit. Only repeats, healthy traffic, the rule and the
+//! test's further details are cut, and then the oldest events to make room for the tables. So a
+//! failure that has much to show stays longer than the limit.
 
 use crate::event_history::EventHistory;
-use crate::event_history::event::Event;
+use crate::event_history::event::{Anchor, Event};
 use crate::failure::{Explanation, Failure, FailureKind, HELP_PREFIX};
 use crate::terminal::format_evidence;
 
@@ -14,6 +15,9 @@ const MAX_LINES: usize = 22;
 /// How much shorter a hang or a panic should be, so that `make next` prints at most 40 lines.
 const SHORT_LIST_SAVING_LINES: usize = 4;
 
+/// How many of the newest events never make room for the tables, if no event is evidence.
+const MIN_EVENTS_WITHOUT_EVIDENCE: usize = 3;
+
 /// Cuts the least useful lines of `failure` and `history` until they fit the limit, or until only
 /// evidence and helps are left. `count_lines` measures a failure as printed.
 pub fn shorten_for_terminal(
@@ -22,6 +26,7 @@ pub fn shorten_for_terminal(
     count_lines: &dyn Fn(&Failure) -> usize,
 ) {
     failure.appendix.clear();
+    let tables = std::mem::take(&mut failure.tables);
     let room = MAX_LINES.saturating_sub(count_lines(failure));
     let is_check = matches!(failure.kind, FailureKind::Check | FailureKind::Slow);
     // The evidence of a hang or a panic is its threads or its backtrace.
@@ -45,6 +50,34 @@ pub fn shorten_for_terminal(
     cut_events(history, is_repeated, room);
     cut_events(history, is_routine, room);
 
+    let max_lines = cut_text(failure, history, count_lines);
+
+    // The tables displace events before they displace any more of the text.
+    let room = max_lines.saturating_sub(count_lines(failure) + tables.lines().count());
+    let room = room.max(count_event_lines(history).saturating_sub(tables.lines().count()));
+    failure.tables = tables;
+    cut_events(history, is_repeated, room);
+    cut_events(history, is_routine, room);
+    let kept_count = match history.evidence().next() {
+        Some(_) => 1,
+        None => MIN_EVENTS_WITHOUT_EVIDENCE,
+    };
+    let printed = history.printed_events();
+    let optional = printed.iter().filter(|event| !event.is_required());
+    if let Some(first_kept) = optional.rev().nth(kept_count - 1).map(|event| event.at) {
+        // The table has only a server's last role, so it does not show which server led before.
+        let is_old = |e: &Event| e.at < first_kept && !matches!(e.anchor, Anchor::Role(_));
+        cut_events(history, is_old, room);
+    }
+    cut_text(failure, history, count_lines);
+}
+
+/// Cuts the rule and the test's further details if the failure is too long. Returns its limit.
+fn cut_text(
+    failure: &mut Failure,
+    history: &EventHistory,
+    count_lines: &dyn Fn(&Failure) -> usize,
+) -> usize {
     let event_lines = count_event_lines(history);
     let mut max_lines = MAX_LINES;
     if count_lines(failure) + event_lines > max_lines
@@ -54,11 +87,13 @@ pub fn shorten_for_terminal(
         // A second and a third help make the failure longer, instead of displacing its details.
         max_lines += diagnosis.body.matches(HELP_PREFIX).skip(1).count();
     }
+    let is_check = matches!(failure.kind, FailureKind::Check | FailureKind::Slow);
     let has_details_to_spare = is_check && history.mistake.is_some();
     while has_details_to_spare
         && count_lines(failure) + event_lines > max_lines
         && failure.remove_last_detail()
     {}
+    max_lines
 }
 
 /// Cuts the oldest events that satisfy `may_cut` and are no evidence, until the history fits in
@@ -128,6 +163,33 @@ mod tests {
             let mut kept = Vec::from_iter(body.lines().map(|line| &line[HELP_PREFIX.len()..]));
             kept.extend(history.printed_events().iter().map(|e| &*e.description));
             assert_eq!(kept.join(" "), expected);
+        }
+    }
+
+    #[test]
+    fn tables_displace_the_oldest_events_but_not_the_newest() {
+        let mut recording = recording_from_script("10 apply 1 1 a");
+        recording.focus = Some(record::Focus::Mark(0));
+        let template = crate::event_history(&Analysis::new(&recording), false).events[0].clone();
+        // The headline and the events take 8 of the 22 lines.
+        for (table_lines, expected) in [(14, "abcdef"), (15, "bcdef"), (30, "def")] {
+            let mut history = EventHistory::default();
+            for text in "abcdef".chars() {
+                let mut event = template.clone();
+                event.at *= history.events.len() as u32;
+                event.description = text.to_string();
+                event.is_healthy = false;
+                history.events.push(event);
+            }
+            let mut failure = Failure::from_message("headline");
+            failure.tables = "row\n".repeat(table_lines);
+            let count = |one: &Failure| one.to_string().lines().count();
+            shorten_for_terminal(&mut failure, &mut history, &count);
+            let kept = String::from_iter(history.printed_events().iter().map(|e| &*e.description));
+            assert_eq!(
+                (&*kept, failure.tables.lines().count()),
+                (expected, table_lines)
+            );
         }
     }
 }

@@ -12,7 +12,11 @@ impl AnyCluster {
     pub fn state(&self, i: usize) -> Option<(u64, bool)> {
         let (server, incarnation) = self.erased_server(i)?;
         let state = on_server(i, || self.driver.state(&server));
-        incarnation.is_alive().then_some(state)
+        if !incarnation.is_alive() {
+            return None;
+        }
+        record::state_returned(i, state);
+        Some(state)
     }
 
     /// Makes the harness poll the servers' terms and roles from now on, for the failure report.

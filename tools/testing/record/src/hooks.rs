@@ -4,4 +4,5 @@ pub(crate) mod cluster;
 pub(crate) mod debug_log;
 pub(crate) mod event_history;
 pub(crate) mod operation;
+pub(crate) mod server_table;
 pub(crate) mod service;

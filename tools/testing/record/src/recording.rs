@@ -8,6 +8,7 @@ use std::cell::{Cell, RefCell};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tables::RpcTable;
 
 /// Whether [`enable`] has been called. Until then, only client operations are recorded.
 static IS_ENABLED: AtomicBool = AtomicBool::new(false);
@@ -27,6 +28,7 @@ thread_local! {
 struct FrozenState {
     operations: Mutex<Operations>,
     events: Mutex<ClusterEvents>,
+    rpc_table: RpcTable,
 }
 
 static TITLE: Mutex<String> = Mutex::new(String::new());
@@ -97,13 +99,23 @@ pub fn with_copy_of_rpcs<T>(f: impl FnOnce() -> T) -> T {
 #[doc(hidden)]
 pub fn freeze() {
     lock(&RPCS).freeze();
+    let rpc_table = lock(&RPCS).table.clone();
     let events = lock(&CLUSTER_EVENTS);
     let operations = Mutex::new(lock(&OPERATIONS).clone());
     STOPPED_AT.set(Some(elapsed()));
     FROZEN.set(Some(Box::leak(Box::new(FrozenState {
         operations,
         events: Mutex::new(events.clone()),
+        rpc_table,
     }))));
+}
+
+/// Returns the table of RPCs, or `None` if RPCs are not being recorded.
+pub fn rpc_table() -> Option<RpcTable> {
+    with_rpcs(|rpcs, _| {
+        let table = FROZEN.get().map_or(&rpcs.table, |state| &state.rpc_table);
+        (!rpcs.methods.is_empty()).then(|| table.clone())
+    })
 }
 
 /// Starts recording the events that a failure report needs. Until this is called, only the last few

@@ -1,11 +1,12 @@
 //! Polls the servers for their terms and roles.
 
 use crate::clock::{elapsed, unique_timestamp};
-use crate::recording::{is_enabled, lock, with_cluster_events};
+use crate::recording::{lock, with_cluster_events};
 use line_formats::ServerState;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tables::{Observation, ServerTable};
 
 /// A server counts as unresponsive once a call of its `get_state()` has been blocked for this long.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -21,13 +22,11 @@ static STATE_PROBE: Mutex<Option<Arc<StateProbe>>> = Mutex::new(None);
 /// `probe` runs on a harness thread and is allowed to panic or hang. It must not hold a lock that
 /// the test needs.
 pub fn set_state_probe(probe: impl Fn(usize) -> Option<(u64, bool)> + Send + Sync + 'static) {
-    if is_enabled() {
-        let probe: Arc<StateProbe> = Arc::new(probe);
-        let previous = sim::unsimulated(|| lock(&STATE_PROBE).replace(probe));
-        // Drop the previous probe inside the simulation, because dropping the values that it
-        // captured may wake other threads.
-        drop(previous);
-    }
+    let probe: Arc<StateProbe> = Arc::new(probe);
+    let previous = sim::unsimulated(|| lock(&STATE_PROBE).replace(probe));
+    // Drop the previous probe inside the simulation, because dropping the values that it captured
+    // may wake other threads.
+    drop(previous);
 }
 
 /// Asks each server for its term and role, and records the answers. If the probe panics, nothing is
@@ -55,6 +54,8 @@ fn advance_to_next_server(answer: Option<ServerState>) -> Option<usize> {
         if let Some((server, asked_at)) = events.pending_probe.take() {
             if let Some(state) = answer {
                 events.record_state(asked_at, now, server, state);
+                let state = Observation::State(Some((state.term, state.is_leader)));
+                events.table.record(server, now, state);
             }
             next = server + 1;
         }
@@ -76,4 +77,21 @@ pub fn latest_state(server: usize) -> Option<ServerState> {
 pub fn unresponsive_server() -> Option<(usize, Duration)> {
     let pending_probe = with_cluster_events(|events| events.pending_probe);
     pending_probe.filter(|(_, asked_at)| elapsed().saturating_sub(*asked_at) > PROBE_TIMEOUT)
+}
+
+/// Returns the table of servers for a test that has failed.
+///
+/// Pass `asks_servers` if nothing has polled them. That has no effect in a simulation, which stands
+/// still while its failure is reported.
+pub fn server_table(asks_servers: bool) -> ServerTable {
+    let mut table = with_cluster_events(|events| events.table.clone());
+    let probe = sim::unsimulated(|| lock(&STATE_PROBE).clone());
+    if let Some((server, since)) = unresponsive_server() {
+        // The other servers have not been polled since then either.
+        table.forget_states();
+        table.record(server, since, Observation::State(None));
+    } else if let Some(probe) = probe.filter(|_| asks_servers && !sim::is_simulated()) {
+        table.ask_for_states(probe);
+    }
+    table
 }

@@ -18,16 +18,16 @@ pub fn check_logs_are_trimmed(cfg: &Config) {
     let mut previous = Vec::new();
     let mut unchanged = 0;
     for polls in 1.. {
-        let size = cfg.log_sizes().into_iter().max().unwrap_or(0);
-        if size <= 2 * max {
+        let largest = cfg.log_sizes().into_iter().zip(0..).max();
+        let Some((size, server)) = largest.filter(|(size, _)| *size > 2 * max) else {
             return;
-        }
+        };
         // Wait up to ten times as long while any size is still changing.
         let sizes = [cfg.log_sizes(), cfg.snapshot_sizes()].concat();
         unchanged = if sizes == previous { unchanged + 1 } else { 0 };
         assert!(
             unchanged < MAX_POLLS_WITHOUT_PROGRESS && polls < 10 * MAX_POLLS_WITHOUT_PROGRESS,
-            "logs were not trimmed ({size} > 2*{max})"
+            "logs were not trimmed ({size} > 2*{max}) on server {server}"
         );
         previous = sizes;
         sleep(POLL_INTERVAL);

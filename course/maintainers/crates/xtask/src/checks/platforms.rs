@@ -38,6 +38,7 @@ pub fn check_minimal_handout(context: &Context<'_>) -> Result<()> {
         "labrpc",
         "labgob",
         "side-by-side",
+        "tables",
         "test-attribute",
     ]
     .map(String::from);
