@@ -1,6 +1,6 @@
 //! Renders a history and its explanation as HTML, using the template of the lab's failure reports.
 
-#[path = "../../../tools/debugging/report/src/page/script.rs"]
+#[path = "../../../tools/testing/report/src/page/script.rs"]
 mod script;
 
 use crate::jepsen::{History, PENDING_RETURN_TIME};

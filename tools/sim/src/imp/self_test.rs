@@ -17,9 +17,9 @@ use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
-/// Reports that the self-test failed, with advice if this version of Rust is untested.
+/// Reports that the self-test failed, with any advice that the hooks have.
 pub(crate) fn fail_self_test(hooks: Hooks, reason: &str) -> ! {
-    match lab::untested_rust_note() {
+    match (hooks.self_test_note)() {
         Some(note) => (hooks.fail)(&format!("simulation: {reason}\n{note}")),
         None => (hooks.fail)(&format!("simulation: {reason}")),
     }

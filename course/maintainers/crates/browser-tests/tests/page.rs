@@ -39,8 +39,8 @@ const FEATURES_MISSING_IN_SAFARI_15_0: [&str; 12] = [
 
 /// The folders with the HTML, CSS and JavaScript that is sent to students' browsers.
 const WEB_SOURCE_FOLDERS: [&str; 3] = [
-    "tools/debugging/report/src/page",
-    "tools/debugging/report/src/page/js",
+    "tools/testing/report/src/page",
+    "tools/testing/report/src/page/js",
     "tools/debugging/play/src",
 ];
 

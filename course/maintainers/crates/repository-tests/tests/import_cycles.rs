@@ -1,4 +1,4 @@
-//! Checks that the modules of each crate have no import cycles.
+//! Checks that neither the modules of a crate nor the folders of `tools` have import cycles.
 //!
 //! The crate root is exempt, because it declares every module and they use its re-exports.
 
@@ -147,4 +147,30 @@ fn modules_have_no_import_cycles() {
     }
     assert_no_problems("these modules are part of an import cycle", &problems);
     assert!(import_count > 100, "found only {import_count} imports");
+}
+
+#[test]
+fn folders_of_tools_have_no_import_cycles() {
+    let mut manifests = Vec::new();
+    let mut folders_by_package = BTreeMap::new();
+    for file in tracked_files(&["tools/*/Cargo.toml"]) {
+        let folder = vec![file.split('/').nth(1).expect("it is in tools").to_string()];
+        let manifest = read_file(&file);
+        let name = manifest.split('"').nth(1).expect("the name comes first");
+        folders_by_package.insert(name.to_string(), folder.clone());
+        manifests.push((folder, manifest));
+    }
+    let mut graph = ImportGraph::new();
+    for (folder, manifest) in &manifests {
+        let keys = manifest
+            .lines()
+            .flat_map(|line| line.split(['.', ' ']).next());
+        let imports = keys.filter_map(|key| folders_by_package.get(key));
+        let others = imports.filter(|import| *import != folder).cloned();
+        graph.entry(folder.clone()).or_default().extend(others);
+    }
+    let in_cycles = graph.keys().filter(|folder| is_in_cycle(&graph, folder));
+    let problems = Vec::from_iter(in_cycles.map(|folder| folder.concat()));
+    assert_no_problems("these folders of tools import each other", &problems);
+    assert!(graph.values().flatten().count() > 10, "{graph:?}");
 }

@@ -34,6 +34,7 @@ fn simulate_with_priorities(seed: u64, f: impl FnOnce() + Send + 'static) -> Dur
     let hooks = Hooks {
         describe: || None,
         fail: |message| panic!("{message}"),
+        self_test_note: || None,
         places: |_| String::new(),
         runs_server: |_| true,
         overflown: |_| unreachable!(),
