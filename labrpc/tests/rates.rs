@@ -42,6 +42,7 @@ fn run_with_fixed_seed(test: fn()) {
             describe: || None,
             runs_server: |_| false,
             fail: exit_with_error,
+            self_test_note: || None,
             overflown: |_| exit_with_error("a stack overflowed"),
             places: |_| String::new(),
         },

@@ -1,10 +1,12 @@
 //! Shortens a failure for the terminal. The log and the failure report have all of it.
 //!
 //! Evidence and the tables outrank the limit. Only repeats, healthy traffic, the rule and the
-//! test's further details are cut, and then the oldest events to make room for the tables. So a
-//! failure that has much to show stays longer than the limit.
+//! test's further details are cut. To make room for the tables, so are the events that are no
+//! evidence, and the commands around a diagnosed one. So a failure that has much to show stays
+//! longer than the limit.
 
 use crate::event_history::EventHistory;
+use crate::event_history::command_table::CommandTable;
 use crate::event_history::event::{Anchor, Event};
 use crate::failure::{Explanation, Failure, FailureKind, HELP_PREFIX};
 use crate::terminal::format_evidence;
@@ -54,21 +56,23 @@ pub fn shorten_for_terminal(
 
     // The tables displace events before they displace any more of the text.
     let room = max_lines.saturating_sub(count_lines(failure) + tables.lines().count());
-    let room = room.max(count_event_lines(history).saturating_sub(tables.lines().count()));
     failure.tables = tables;
     cut_events(history, is_repeated, room);
     cut_events(history, is_routine, room);
-    let kept_count = match history.evidence().next() {
-        Some(_) => 1,
-        None => MIN_EVENTS_WITHOUT_EVIDENCE,
-    };
     let printed = history.printed_events();
     let optional = printed.iter().filter(|event| !event.is_required());
-    if let Some(first_kept) = optional.rev().nth(kept_count - 1).map(|event| event.at) {
+    let first_kept = optional.rev().nth(MIN_EVENTS_WITHOUT_EVIDENCE - 1);
+    if history.evidence().next().is_some() {
+        cut_events(history, |_| true, room);
+    } else if let Some(first_kept) = first_kept.map(|event| event.at) {
         // The table has only a server's last role, so it does not show which server led before.
         let is_old = |e: &Event| e.at < first_kept && !matches!(e.anchor, Anchor::Role(_));
         cut_events(history, is_old, room);
     }
+    while history.diagnosis.is_some()
+        && count_event_lines(history) > room
+        && history.commands.as_mut().is_some_and(CommandTable::cut_row)
+    {}
     cut_text(failure, history, count_lines);
 }
 
@@ -87,8 +91,8 @@ fn cut_text(
         // A second and a third help make the failure longer, instead of displacing its details.
         max_lines += diagnosis.body.matches(HELP_PREFIX).skip(1).count();
     }
-    let is_check = matches!(failure.kind, FailureKind::Check | FailureKind::Slow);
-    let has_details_to_spare = is_check && history.mistake.is_some();
+    // The details of a panic are its backtrace.
+    let has_details_to_spare = failure.kind != FailureKind::Panic && history.mistake.is_some();
     while has_details_to_spare
         && count_lines(failure) + event_lines > max_lines
         && failure.remove_last_detail()

@@ -102,7 +102,8 @@ pub(super) fn diagnose_relevant_jump<'a>(
     if matches!(delivery, Some(Delivery::Skipped(_))) {
         return None;
     }
-    let note = "the missing write is not among the skipped entries, but may have been lost likewise";
+    let note =
+        "the missing write is not among the skipped entries, but may have been lost likewise";
     Some(diagnose(find(&|_| true)?)?.note(note.to_string()))
 }
 
