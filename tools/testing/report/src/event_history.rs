@@ -111,6 +111,11 @@ impl EventHistory {
         self.shows_naming_advice = false;
     }
 
+    /// Whether a checker found the cause of the failure.
+    pub fn has_diagnosis(&self) -> bool {
+        self.diagnosis.is_some()
+    }
+
     /// Returns how long the test had waited for the servers, or `None` if the failure has another
     /// reason, such as a wrong result or a panic.
     pub fn failed_wait(&self) -> Option<Duration> {
@@ -141,10 +146,10 @@ impl EventHistory {
     pub(crate) fn printed_commands(&self) -> Option<&CommandTable> {
         let layer = self.diagnosis.as_ref().and_then(|one| one.layer);
         let is_relevant = !matches!(layer, Some(Layer::Raft))
-            && !self
+            && self
                 .stall
                 .as_ref()
-                .is_some_and(|one| one.step < progress::Step::Decode);
+                .is_none_or(|one| one.step >= progress::Step::Decode);
         self.commands.as_ref().filter(|_| is_relevant)
     }
 

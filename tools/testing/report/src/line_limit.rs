@@ -1,15 +1,14 @@
 //! Shortens a failure for the terminal. The log and the failure report have all of it.
 //!
 //! Evidence and the tables outrank the limit. Only repeats, healthy traffic, the rule and the
-//! test's further details are cut. To make room for the tables, so are the events that are no
-//! evidence, and the commands around a diagnosed one. So a failure that has much to show stays
-//! longer than the limit.
+//! test's further details are cut. If that is not enough, so are the events that are no evidence.
+//! So a failure that has much to show stays longer than the limit.
 
 use crate::event_history::EventHistory;
-use crate::event_history::command_table::CommandTable;
 use crate::event_history::event::{Anchor, Event};
 use crate::failure::{Explanation, Failure, FailureKind, HELP_PREFIX};
 use crate::terminal::format_evidence;
+use std::time::Duration;
 
 /// The lines that a failure should fit in. With its `debugger:`, `log:` and `picture:`, it has 25.
 const MAX_LINES: usize = 22;
@@ -62,17 +61,13 @@ pub fn shorten_for_terminal(
     let printed = history.printed_events();
     let optional = printed.iter().filter(|event| !event.is_required());
     let first_kept = optional.rev().nth(MIN_EVENTS_WITHOUT_EVIDENCE - 1);
-    if history.evidence().next().is_some() {
-        cut_events(history, |_| true, room);
-    } else if let Some(first_kept) = first_kept.map(|event| event.at) {
-        // The table has only a server's last role, so it does not show which server led before.
-        let is_old = |e: &Event| e.at < first_kept && !matches!(e.anchor, Anchor::Role(_));
-        cut_events(history, is_old, room);
-    }
-    while history.diagnosis.is_some()
-        && count_event_lines(history) > room
-        && history.commands.as_mut().is_some_and(CommandTable::cut_row)
-    {}
+    let first_kept = match history.evidence().next() {
+        Some(_) => Some(Duration::MAX),
+        None => first_kept.map(|event| event.at),
+    };
+    // The table has only a server's last role, so it does not show which server led before.
+    let is_old = |e: &Event| Some(e.at) < first_kept && !matches!(e.anchor, Anchor::Role(_));
+    cut_events(history, is_old, room);
     cut_text(failure, history, count_lines);
 }
 
@@ -148,7 +143,7 @@ mod tests {
             (0, "rule h1 h2 h3 save apply reply last proof"),
             (1, "rule h1 h2 h3 save reply last proof"),
             (3, "h1 h2 h3 save last proof"),
-            (9, "h1 h2 h3 save last proof"),
+            (9, "h1 h2 h3 proof"),
         ] {
             let mut history = EventHistory::default();
             for text in ["save", "apply", "reply", "last", "proof"] {

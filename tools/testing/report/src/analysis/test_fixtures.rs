@@ -9,6 +9,7 @@
 //! | `5 start 1 7 x 2` | On server 1, `start` returns index 7 and term 2 for command x. |
 //! | `5 refuses 1` | On server 1, `start` rejects a command. |
 //! | `30 blocks 1` | The last start of server 1 never returns. |
+//! | `30 hangs 1` | `get_state()` on server 1 does not return. |
 //! | `9 apply 1 7 x` | Server 1 applies command x at index 7. |
 //! | `9 executes 1 x1` | The key/value server 1 decodes the command x1. |
 //! | `9 executes 1 x1 elsewhere` | It does so on another thread. |
@@ -68,6 +69,7 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
     let mut rpcs = Vec::new();
     let mut end = Duration::ZERO;
     let mut focus = None;
+    let mut unresponsive = None;
     for step in expand_script(script) {
         let words: Vec<&str> = step.split_whitespace().collect();
         let at = parse_millis(words[0]);
@@ -100,6 +102,7 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
                 servers.count = count;
             }
             "blocks" => servers.is_starting[parse_number::<usize>(words[2])] = true,
+            "hangs" => unresponsive = Some((parse_number(words[2]), at)),
             "refuses" => {
                 let result = StartResult {
                     at,
@@ -136,6 +139,7 @@ pub(crate) fn recording_from_script(script: &str) -> Recording {
     Recording {
         end,
         focus,
+        unresponsive,
         ..Recording::new(servers, rpcs, true)
     }
 }

@@ -17,9 +17,6 @@ use std::time::Duration;
 /// The number of rows that the terminal shows.
 const MAX_ROWS: usize = 6;
 
-/// How many are left if the failure is too long. A duplicate write needs two.
-const MIN_ROWS: usize = 2;
-
 const RESTART: &str = "(the server restarted)";
 const SNAPSHOT_DECODED: &str = "(it decoded a snapshot)";
 
@@ -30,8 +27,6 @@ pub(crate) struct CommandTable {
     rows: Vec<Row>,
     /// When the operation was called.
     called_at: Duration,
-    /// The number of rows that the terminal has room for.
-    room: usize,
 }
 
 struct Row {
@@ -86,15 +81,7 @@ impl CommandTable {
             heading,
             rows,
             called_at: trace.subject.operation.call.at,
-            room: MAX_ROWS,
         })
-    }
-
-    /// Makes the terminal show one row less. Returns false if that would leave too few.
-    pub(crate) fn cut_row(&mut self) -> bool {
-        let can_cut = self.room > MIN_ROWS;
-        self.room -= usize::from(can_cut);
-        can_cut
     }
 
     /// Returns the time and the text of every row.
@@ -107,8 +94,8 @@ impl CommandTable {
         self.describe_rows(&self.select_rows())
     }
 
-    /// Selects the last two copies of the operation's command, the last restart and the last
-    /// decoded snapshot, and then the rows that are closest to those copies, or to the end.
+    /// Selects the last restart and the last decoded snapshot, and then the rows that are closest
+    /// to the last two copies of the operation's command, or to the end.
     fn select_rows(&self) -> BTreeSet<usize> {
         let rows = &self.rows;
         let last = |text| rows.iter().rposition(|row| row.text == text);
@@ -122,10 +109,9 @@ impl CommandTable {
         numbers.sort_by_key(|number| {
             let distances = centers.map(|center| number.abs_diff(center));
             let distance = distances[0].min(distances[1]).min(rows.len() - 1 - number);
-            let is_copy = rows[*number].is_subject && centers.contains(number);
-            (!is_copy, !pinned.contains(&Some(*number)), distance)
+            (!pinned.contains(&Some(*number)), distance)
         });
-        numbers.into_iter().take(self.room).collect()
+        numbers.into_iter().take(MAX_ROWS).collect()
     }
 
     /// Describes the rows with these numbers, and counts the others. A row names its place only if
@@ -291,7 +277,6 @@ mod tests {
             heading: String::new(),
             rows: (0..20).map(row).collect(),
             called_at: Duration::ZERO,
-            room: MAX_ROWS,
         };
         (table.rows[2].text, table.rows[2].place) = (RESTART.to_string(), None);
         let lines = table.main_rows().into_iter();
@@ -301,7 +286,5 @@ mod tests {
              c9 [line 0]; 2x c10; c11; ... 7 commands left out; c18 [line 1]; c19"
         );
         assert_eq!(table.all_rows().len(), 20);
-        while table.cut_row() {}
-        assert_eq!(Vec::from_iter(table.select_rows()), [2, 10]);
     }
 }

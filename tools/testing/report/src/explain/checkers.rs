@@ -234,7 +234,7 @@ fn explain_missing_step(
         Some(Step::AskForVotes | Step::GetMajority | Step::ClaimToLead) => {
             &[TERM_CHECKERS, REPLY_CHECKERS, ELECTION_CHECKERS]
         }
-        Some(Step::SendAppendEntries | Step::Commit) => &[REPLY_CHECKERS],
+        Some(Step::Respond | Step::SendAppendEntries | Step::Commit) => &[REPLY_CHECKERS],
         Some(Step::SendEntry | Step::AcceptEntry) => &[REPLY_CHECKERS, CATCH_UP_CHECKERS],
         Some(Step::KeepLeading) | None => &[TERM_CHECKERS, REPLY_CHECKERS, CATCH_UP_CHECKERS],
         Some(Step::TakeRequest) => return explain_service(REQUEST_CHECKERS),

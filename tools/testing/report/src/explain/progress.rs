@@ -77,17 +77,8 @@ pub(crate) fn find_stall(analysis: &ServiceAnalysis<'_, '_>) -> Option<Stall> {
         return Some(stall);
     }
     let wait = Wait::new(analysis, called_at)?;
-    let last_led_at = wait.leaderships.iter().map(|one| one.until).max();
-    let leaderless_since = last_led_at.unwrap_or(wait.since);
-    // A correct cluster is briefly without a leader now and then.
-    if 2 * (analysis.end - leaderless_since) >= analysis.end - wait.since {
-        return wait.follow_election(leaderless_since);
-    }
-    if analysis.has_service() {
-        wait.follow_request()
-    } else {
-        wait.follow_command_of_test()
-    }
+    let stall = wait.follow_steps()?;
+    Some(wait.find_blocked_server().unwrap_or(stall))
 }
 
 /// Returns when the test began to wait, or `None` if it objected to a result. It is zero if the
@@ -153,6 +144,34 @@ impl<'s, 'r, 'a> Wait<'s, 'r, 'a> {
             since,
         };
         wait.is_overdue(since).then_some(wait)
+    }
+
+    fn follow_steps(&self) -> Option<Stall> {
+        let end = self.analysis.end;
+        let last_led_at = self.leaderships.iter().map(|one| one.until).max();
+        let leaderless_since = last_led_at.unwrap_or(self.since);
+        // A correct cluster is briefly without a leader now and then.
+        if 2 * (end - leaderless_since) >= end - self.since {
+            self.follow_election(leaderless_since)
+        } else if self.analysis.has_service() {
+            self.follow_request()
+        } else {
+            self.follow_command_of_test()
+        }
+    }
+
+    /// Finds a server whose `get_state` does not return. Such a server takes no later step.
+    fn find_blocked_server(&self) -> Option<Stall> {
+        let (server, since) = self.analysis.unresponsive?;
+        let started_at = self
+            .analysis
+            .incarnation_start_time(server, self.analysis.end)?;
+        let sentence = format!(
+            "Server {server} is running, but its `get_state` has not returned since {}.",
+            seconds(since)
+        );
+        (self.servers.contains(&server) && started_at <= since && self.is_overdue(since))
+            .then(|| Stall::new(Step::Respond, Some(server), sentence))
     }
 
     /// Whether a correct server would have acted by now on an event at `time`.

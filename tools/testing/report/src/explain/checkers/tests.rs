@@ -61,7 +61,8 @@ fn all_checkers() -> impl Iterator<Item = AnyChecker> {
 ///   The value `""` is empty.
 /// - `12 ask 1 5 yes`: For its latest operation, the client sends server 1 a request with sequence
 ///   number 5. After 2 ms, the result is success (`yes`), a rejection (`refused`), a reply of
-///   unknown meaning (`unclear`), or no reply (`no`). The result `unusual` is taken for a success,
+///   unknown meaning (`unclear`), a lost reply (`lost`), or none (`no`).
+///   The result `unusual` is taken for a success,
 ///   but is unlike the other successes. With `has:x1`, the reply to a get has the value x1.
 ///   A final `+9` delays the request by 9 ms, and a final `=g`
 ///   says that the handler calls `start` with the command g. By default it does so with the value
@@ -142,7 +143,7 @@ fn parse_client_request(
     entry: &HistoryEntry,
     words: &[&str],
 ) -> ClientRequest {
-    let has_reply = words[4] != "no";
+    let is_answered = words[4] != "no";
     let delay = words.get(5).and_then(|option| option.strip_prefix('+'));
     let delay = delay.map_or(Duration::ZERO, parse_millis);
     let ended = sent + 2 * MILLISECOND;
@@ -154,9 +155,9 @@ fn parse_client_request(
         server: words[2].parse().ok(),
         sent,
         arrived: Some(sent + delay),
-        answered: has_reply.then_some(ended),
+        answered: is_answered.then_some(ended),
         ended: Some(ended),
-        has_reply,
+        has_reply: is_answered && words[4] != "lost",
         is_success: match words[4] {
             "yes" | "unusual" => Some(true),
             "refused" => Some(false),

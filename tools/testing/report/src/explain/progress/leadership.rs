@@ -7,6 +7,7 @@ use crate::analysis::inference::Analysis;
 use crate::analysis::raft_rpc::RaftRpc;
 use crate::analysis::roles::RoleChange;
 use crate::explain::checkers::thresholds::MAX_REACTION_TIME;
+use crate::explain::command_log::MAX_ROLE_DELAY;
 use std::time::Duration;
 
 /// The period in which a server led a term.
@@ -101,28 +102,32 @@ impl Wait<'_, '_, '_> {
             let time = self.time_in_office(led);
             (led.ended_by.is_none() && time >= MAX_REACTION_TIME, time)
         })?;
-        let had_time = self.time_in_office(leader) >= MAX_REACTION_TIME;
-        let stall = |step, ending: &str| {
-            let sentence = format!("{}, but {ending}.", leader.describe());
-            Stall::new(step, Some(leader.server), sentence).with_evidence([leader.first_seen])
-        };
-        if !had_time && leader.ended_by.is_none() {
+        let time_in_office = self.time_in_office(leader);
+        if time_in_office < MAX_REACTION_TIME && leader.ended_by.is_none() {
             return None;
+        }
+        let Leadership { server, term, .. } = *leader;
+        let stall = |step, sentence| {
+            Stall::new(step, Some(server), sentence).with_evidence([leader.first_seen])
+        };
+        let mut states = self.analysis.servers.states.iter();
+        if !states.any(|state| state.is_leader && (state.server, state.term) == (server, term))
+            && self.are_states_known(leader.began_at())
+            && time_in_office > MAX_ROLE_DELAY
+        {
+            let sentence = format!(
+                "Server {server} sent AppendEntries in term {term} at {}, but `get_state` did not \
+                 show it as the leader.",
+                seconds(leader.began_at())
+            );
+            return Some(stall(Step::ClaimToLead, sentence));
         }
         if let Some(stall) = self.find_silence(leader) {
             return Some(stall);
         }
-        if !had_time {
-            let stall = stall(Step::KeepLeading, "no leader has lasted longer");
-            return Some(stall.with_evidence(leader.ended_by));
-        }
-        let mut states = self.analysis.servers.states.iter();
-        let has_claimed = states.any(|state| {
-            state.is_leader && state.server == leader.server && state.term == leader.term
-        });
-        if !has_claimed && self.are_states_known(leader.began_at()) {
-            let ending = "only its RPCs show that, and not its `get_state`";
-            return Some(stall(Step::ClaimToLead, ending));
+        if time_in_office < MAX_REACTION_TIME {
+            let sentence = format!("{}, but no leader has lasted longer.", leader.describe());
+            return Some(stall(Step::KeepLeading, sentence).with_evidence(leader.ended_by));
         }
         follow_command(leader)
     }

@@ -118,6 +118,10 @@ impl<'a> Wait<'_, '_, 'a> {
         let attempts = waiting.map_or(&operation.attempts[..], std::slice::from_ref);
         let mut commands = Vec::new();
         for attempt in attempts.iter().filter(|one| !one.request.is_auxiliary) {
+            // After a lost reply, the clerk has to start again.
+            if attempt.request.answered.is_some() && !attempt.request.has_reply {
+                continue;
+            }
             let entries = attempt.entries.iter();
             commands.extend(entries.filter_map(|e| Some((self.command_of(e)?, (attempt, e)))));
         }

@@ -5,6 +5,8 @@
 pub(crate) enum Step {
     /// `Raft::make` or `start_kv_server` returns.
     Start,
+    /// `get_state` returns, so no thread keeps Raft's lock.
+    Respond,
     AskForVotes,
     GetMajority,
     /// `get_state` or `start` says that the server is the leader.
@@ -44,6 +46,10 @@ impl Step {
                 "`make` and `start_kv_server` must return at once, so only another thread may send \
                  on the apply channel (docs/lab2.md, \"The starter code\")"
             }
+            Step::Respond => {
+                "look for a thread that keeps Raft's lock, waits while it holds it, or takes it \
+                 twice (docs/lab2.md, the hints of parts 2A and 2B)"
+            }
             Step::AskForVotes => {
                 "the election timer runs on every server but the leader, also after a restart, \
                  after a lost election, and after stepping down (docs/lab2.md, part 2A, step 4)"
@@ -53,8 +59,8 @@ impl Step {
                  timer fires (docs/lab2.md, part 2A, steps 3 and 4; part 2B, step 5)"
             }
             Step::ClaimToLead => {
-                "a candidate leads once a majority has voted for it, counting itself, and a voter \
-                 replies with the candidate's term (docs/lab2.md, part 2A, steps 2 to 4)"
+                "a candidate with a majority of votes, counting its own, leads until it sees a newer \
+                 term, and a voter adopts its term first (docs/lab2.md, part 2A, steps 2 to 4)"
             }
             Step::SendAppendEntries => {
                 "a leader sends heartbeats ten times per second (docs/lab2.md, part 2A, step 5)"
