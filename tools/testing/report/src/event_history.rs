@@ -23,7 +23,7 @@ use crate::analysis::server_events::ServerEventKind;
 use crate::analysis::text::{format_time, wrap_line};
 use crate::explain::checkers::diagnose_failure;
 use crate::explain::client_requests::return_time;
-use crate::explain::progress::{self, Stall, find_start_of_wait};
+use crate::explain::progress::{Stall, find_start_of_wait};
 use crate::explain::service_analysis::{EntryOperations, ServiceAnalysis};
 use crate::partitions::SAME_EVENT_WINDOW;
 use command_table::CommandTable;
@@ -141,15 +141,14 @@ impl EventHistory {
         Vec::from_iter(events.filter(|event| !event.is_cut && !self.are_events_hidden))
     }
 
-    /// Returns the commands, unless the diagnosis points to Raft, or progress stopped before the
-    /// service could decode the command.
+    /// Returns the commands, unless the diagnosis or the missing step points elsewhere.
     pub(crate) fn printed_commands(&self) -> Option<&CommandTable> {
         let layer = self.diagnosis.as_ref().and_then(|one| one.layer);
         let is_relevant = !matches!(layer, Some(Layer::Raft))
             && self
                 .stall
                 .as_ref()
-                .is_none_or(|one| one.step >= progress::Step::Decode);
+                .is_none_or(|one| one.step.is_in_service());
         self.commands.as_ref().filter(|_| is_relevant)
     }
 

@@ -118,8 +118,8 @@ pub struct Failure {
     pub kind: FailureKind,
     /// One line that says what went wrong.
     pub headline: String,
-    /// Where progress stopped, if the test waited in vain. Its body is the help for that step, or
-    /// is empty if there is a diagnosis.
+    /// Where progress stopped, if the test waited in vain. Its body has a help only if there is no
+    /// diagnosis.
     pub progress: Option<Explanation>,
     /// The cause, if it is known.
     pub diagnosis: Option<Explanation>,
@@ -235,9 +235,9 @@ impl Failure {
         }
         self.progress = history.stall.as_ref().map(|stall| Explanation {
             summary: stall.sentence.clone(),
-            body: match self.diagnosis {
-                Some(_) => String::new(),
-                None => wrap_line(HELP_PREFIX, stall.step.help()),
+            body: match (stall.help, &self.diagnosis) {
+                (Some(help), None) => wrap_line(HELP_PREFIX, help),
+                _ => String::new(),
             },
         });
         if !history.shows_naming_advice {

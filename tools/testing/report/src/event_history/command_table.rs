@@ -15,7 +15,7 @@ use std::thread::ThreadId;
 use std::time::Duration;
 
 /// The number of rows that the terminal shows.
-const MAX_ROWS: usize = 6;
+const MAX_ROWS: usize = 8;
 
 const RESTART: &str = "(the server restarted)";
 const SNAPSHOT_DECODED: &str = "(it decoded a snapshot)";
@@ -282,8 +282,8 @@ mod tests {
         let lines = table.main_rows().into_iter();
         assert_eq!(
             Vec::from_iter(lines.map(|(_, text)| text)).join("; "),
-            "... 3 commands left out; (the server restarted); ... 7 commands left out; \
-             c9 [line 0]; 2x c10; c11; ... 7 commands left out; c18 [line 1]; c19"
+            "... 3 commands left out; (the server restarted); ... 6 commands left out; \
+             c8 [line 0]; c9; 2x c10; c11; c12; ... 6 commands left out; c18 [line 1]; c19"
         );
         assert_eq!(table.all_rows().len(), 20);
     }

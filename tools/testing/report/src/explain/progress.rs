@@ -40,6 +40,8 @@ pub(crate) struct Stall {
     pub(crate) server: Option<usize>,
     /// The events that show how far the servers got.
     pub(crate) evidence: Vec<Citation>,
+    /// The step's rule, unless the list of threads says more.
+    pub(crate) help: Option<&'static str>,
 }
 
 impl Stall {
@@ -49,6 +51,7 @@ impl Stall {
             sentence,
             server,
             evidence: Vec::new(),
+            help: Some(step.help()),
         }
     }
 
@@ -77,7 +80,11 @@ pub(crate) fn find_stall(analysis: &ServiceAnalysis<'_, '_>) -> Option<Stall> {
         return Some(stall);
     }
     let wait = Wait::new(analysis, called_at)?;
-    let stall = wait.follow_steps()?;
+    let mut stall = wait.follow_steps()?;
+    // A handler that waits for a lock has not got as far as the step's own code.
+    if stall.step.is_in_service() && !analysis.locked_out_handlers.is_empty() {
+        stall.help = None;
+    }
     Some(wait.find_blocked_server().unwrap_or(stall))
 }
 

@@ -141,7 +141,13 @@ impl Tally {
         let message = output.text[start..].split("\nfailures:").next();
         let message = Output::from_text(message.unwrap_or_default());
         self.failed_count += 1;
-        self.diagnosed_count += usize::from(message.text_after(DIAGNOSIS_PREFIX).is_some());
+        let true_diagnosis = compile_regex(&format!("^({})", bug.diagnoses))?;
+        let names_step = message
+            .text
+            .lines()
+            .any(|line| true_diagnosis.is_match(line));
+        self.diagnosed_count +=
+            usize::from(message.text_after(DIAGNOSIS_PREFIX).is_some() || names_step);
         if let Some(count) = message.text_after(VERIFIED_PREFIX) {
             self.verified_count += count.parse::<usize>()?;
         }

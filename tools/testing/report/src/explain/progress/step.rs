@@ -33,10 +33,12 @@ pub(crate) enum Step {
 impl Step {
     /// Whether Raft alone takes this step.
     pub(crate) fn is_in_raft(self) -> bool {
-        !matches!(
-            self,
-            Step::Start | Step::TakeRequest | Step::Decode | Step::Reply
-        )
+        self != Step::Start && !self.is_in_service()
+    }
+
+    /// Whether a running key/value service has a part in this step.
+    pub(crate) fn is_in_service(self) -> bool {
+        matches!(self, Step::TakeRequest | Step::Decode | Step::Reply)
     }
 
     /// Returns the rule for this step, and its place in the assignments.

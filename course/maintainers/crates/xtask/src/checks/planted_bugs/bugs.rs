@@ -88,7 +88,8 @@ pub const BUGS: &[Bug] = &[
         // A new leader that lost its log may serve a read before it has applied anything, or commit
         // other commands at the indexes that it lost.
         diagnoses: "lost entry|wrong rejection|vote for an outdated log.* in a restart|\
-                    stale read.* before it had caught up|diverging logs",
+                    stale read.* before it had caught up|diverging logs|\
+                    Progress: .* has not accepted it, and has rejected",
     },
     Bug {
         name: "NoBackup",
@@ -98,7 +99,8 @@ pub const BUGS: &[Bug] = &[
             ("raft", "test_backup_2b"),
             ("raft", "test_persist2_2c"),
         ],
-        diagnoses: "nextIndex not decremented|no progress",
+        diagnoses: "nextIndex not decremented|no progress|\
+                    Progress: .* has not accepted it, and has rejected",
     },
     Bug {
         name: "CommitWithMinority",
