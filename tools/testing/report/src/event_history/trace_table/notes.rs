@@ -38,10 +38,10 @@ pub(super) fn list_notes(
 }
 
 /// Shows requests as they were sent, because a row has only the ID and the reply. These are the
-/// last retry of a pending operation, and the cited requests. Equal ones are shown once.
+/// last one of a pending operation, and the cited requests. Equal ones are shown once.
 fn quote_requests(trace: &Trace<'_>, cited_rpcs: &[usize]) -> Vec<String> {
     let mut labeled = Vec::new();
-    if let Some([_, .., last]) = trace.pending().map(|pending| &pending.attempts[..]) {
+    if let Some(last) = trace.pending().and_then(|pending| pending.attempts.last()) {
         labeled.push(("last request".to_string(), last.request));
     }
     let attempts = trace.operations().flat_map(|traced| &traced.attempts);
