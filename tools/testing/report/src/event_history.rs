@@ -270,7 +270,7 @@ fn build_history(
             subject = Subject::of_stall(analysis, stall).or(subject);
             builder.history.mistake = Some(Mistake {
                 judge: format!("progress::{:?}", stall.step),
-                rule: stall.step.help().to_string(),
+                rule: stall.help.unwrap_or_default().to_string(),
             });
         }
         let history = &mut builder.history;
@@ -310,7 +310,7 @@ fn build_history(
     // A test may notice a wrong result long after it was returned. Later events did not cause it.
     let returned_at = analysis.focused_operation().and_then(return_time);
     let end = returned_at.unwrap_or(analysis.end);
-    builder.finish(&service, subject, end)
+    builder.finish(subject, end)
 }
 
 /// Lists what could not be read in the RPCs, if another name would help. Otherwise returns "".
@@ -361,7 +361,6 @@ fn describe_audit(stage: AuditStage) -> String {
 /// do. It ends with the last piece of evidence.
 fn history_from_test_evidence(analysis: &Analysis<'_>) -> EventHistory {
     let evidence = &analysis.servers.evidence;
-    let service = ServiceAnalysis::new(analysis);
     let mut builder = HistoryBuilder::new(analysis);
     for (at, server, remark) in evidence {
         let citation = cite_entry_at(analysis, *server, *at);
@@ -380,7 +379,7 @@ fn history_from_test_evidence(analysis: &Analysis<'_>) -> EventHistory {
     let times: Vec<Duration> = builder.history.events.iter().map(|e| e.at).collect();
     let subject = Subject::of_evidence(analysis, server, &times);
     let end = subject.map_or(analysis.end, |subject| subject.end);
-    builder.finish(&service, subject, end)
+    builder.finish(subject, end)
 }
 
 /// Cites the message that `server` sent, the entry that it applied or the save that it began at
@@ -437,12 +436,7 @@ impl<'r, 'a> HistoryBuilder<'r, 'a> {
     }
 
     /// Adds the story of `subject`, and the faults and leaders until time `end`.
-    fn finish(
-        mut self,
-        service: &ServiceAnalysis<'_, '_>,
-        subject: Option<Subject>,
-        end: Duration,
-    ) -> EventHistory {
+    fn finish(mut self, subject: Option<Subject>, end: Duration) -> EventHistory {
         let whole = subject.map(|subject| subject.until_failure(self.analysis));
         let mut events = self.background_events(whole, end);
         let mut holds = whole.map_or(Vec::new(), |whole| self.hold_events(whole));
@@ -462,7 +456,7 @@ impl<'r, 'a> HistoryBuilder<'r, 'a> {
             let room = room
                 .saturating_sub(holds.len())
                 .max(room.min(MIN_STORY_ROWS));
-            if let Some(snapshot) = cite_latest_snapshot(service, subject.server, subject.end)
+            if let Some(snapshot) = cite_latest_snapshot(self.analysis, subject.server, subject.end)
                 && let Some(event) = self.add(snapshot)
             {
                 event.is_pinned = true;

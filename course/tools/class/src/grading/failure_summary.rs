@@ -6,6 +6,9 @@ use grade::Reason;
 /// The text that precedes the diagnosis in a stored failure message, which has no line breaks.
 const DIAGNOSIS_MARKER: &str = " Why: ";
 
+/// The text that precedes the sentence about the step that did not happen.
+const PROGRESS_MARKER: &str = "\nProgress: ";
+
 /// Why a build or a test failed. The text omits details that vary between runs, such as server
 /// numbers and keys.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,7 +18,7 @@ pub enum FailureCause {
     /// The submission was not built. This holds the compiler's error, or the submission rule that
     /// the code broke.
     Build(String),
-    /// The start of the test's failure message, which is used if there is no diagnosis.
+    /// Where progress stopped, or else the start of the message. It is used without a diagnosis.
     Symptom(String),
 }
 
@@ -31,7 +34,11 @@ impl FailureCause {
                 let kind = diagnosis.split(". ").next().unwrap_or_default();
                 FailureCause::Diagnosis(strip_run_details(kind))
             }
-            None => FailureCause::Symptom(strip_run_details(&reason.text)),
+            None => {
+                let progress = reason.text.split_once(PROGRESS_MARKER);
+                let symptom = progress.map_or(&*reason.text, |(_, sentence)| sentence);
+                FailureCause::Symptom(strip_run_details(symptom))
+            }
         }
     }
 

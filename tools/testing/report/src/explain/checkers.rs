@@ -16,7 +16,6 @@ mod election_pace;
 pub(super) mod elections;
 mod heartbeats;
 mod log_safety;
-mod missing_elections;
 mod missing_writes;
 mod replication;
 mod replies;
@@ -24,7 +23,6 @@ mod request_ids;
 mod restores;
 mod service_evidence;
 mod split_votes;
-mod stuck_handlers;
 mod terms;
 #[cfg(test)]
 mod tests;
@@ -83,20 +81,6 @@ const KEY_VALUE_CHECKERS: &[ServiceChecker] = checkers! {
         "A Get lacks a write, because its server was behind, read too early or lost the write.",
 };
 
-/// Checkers for a request that gives the leader no command.
-const REQUEST_CHECKERS: &[ServiceChecker] = checkers! {
-    clerks::find_clerk_never_trying_leader:
-        "A clerk keeps retrying the same servers and never tries the leader.",
-    stuck_handlers::find_stuck_handler:
-        "A handler keeps waiting after its leader was replaced, or after `start` refused it.",
-};
-
-/// Checkers for a committed command that the service does not decode.
-const DECODING_CHECKERS: &[ServiceChecker] = checkers! {
-    restores::find_stall_after_snapshot:
-        "A key/value server applies nothing after its Raft server acknowledged a snapshot.",
-};
-
 /// Checkers for elections that no candidate wins.
 const ELECTION_CHECKERS: &[Checker] = checkers! {
     elections::find_candidate_stuck_in_term:
@@ -105,8 +89,6 @@ const ELECTION_CHECKERS: &[Checker] = checkers! {
         "A server denies its vote without a reason, term after term.",
     split_votes::find_repeated_split_votes:
         "Most servers become candidates at the same time, term after term.",
-    missing_elections::find_server_without_timeout:
-        "The server with the best log never times out.",
 };
 
 /// Checkers for terms that end too soon.
@@ -227,18 +209,15 @@ fn explain_missing_step(
     input: &CheckerInput<'_, '_>,
     step: Option<Step>,
 ) -> Option<Diagnosis> {
-    let explain_service =
-        |checkers: &[ServiceChecker]| checkers.iter().find_map(|one| one.run(service));
     let checkers: &[&[Checker]] = match step {
-        Some(Step::Start | Step::TakeCommand | Step::Apply | Step::Reply) => &[],
+        Some(Step::Start | Step::TakeCommand | Step::Apply) => &[],
+        Some(Step::TakeRequest | Step::Decode | Step::Reply) => &[],
         Some(Step::AskForVotes | Step::GetMajority | Step::ClaimToLead) => {
             &[TERM_CHECKERS, REPLY_CHECKERS, ELECTION_CHECKERS]
         }
         Some(Step::Respond | Step::SendAppendEntries | Step::Commit) => &[REPLY_CHECKERS],
         Some(Step::SendEntry | Step::AcceptEntry) => &[REPLY_CHECKERS, CATCH_UP_CHECKERS],
         Some(Step::KeepLeading) | None => &[TERM_CHECKERS, REPLY_CHECKERS, CATCH_UP_CHECKERS],
-        Some(Step::TakeRequest) => return explain_service(REQUEST_CHECKERS),
-        Some(Step::Decode) => return explain_service(DECODING_CHECKERS),
     };
     let is_about_server = matches!(service.focus, Some(Focus::Server(_)));
     let is_over = |diagnosis: &Diagnosis| {

@@ -55,6 +55,12 @@ impl Stall {
         }
     }
 
+    /// Replaces the step's help by one that fits the sentence better.
+    fn with_help(mut self, help: &'static str) -> Stall {
+        self.help = Some(help);
+        self
+    }
+
     fn with_evidence(mut self, citations: impl IntoIterator<Item = Citation>) -> Stall {
         self.evidence.extend(citations);
         self

@@ -7,7 +7,6 @@ use crate::analysis::text::format_seconds;
 use crate::event_history::wording::message::format_request;
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, Trace};
-use crate::partitions::format_server_list;
 use record::ThreadActivity::Conversion;
 use std::collections::HashSet;
 
@@ -26,14 +25,6 @@ pub(super) fn list_notes(
         return notes;
     };
     notes.extend(describe_ended_apply_loop(analysis, server));
-    let leaders = analysis.leaders_at(analysis.end);
-    if !leaders.is_empty() && leaders != [server] {
-        let list = format_server_list(&leaders);
-        notes.push(match leaders[..] {
-            [_] => format!("now: server {list} was last seen as the leader"),
-            _ => format!("now: servers {list} were each last seen as the leader"),
-        });
-    }
     notes
 }
 

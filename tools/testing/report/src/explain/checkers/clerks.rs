@@ -1,17 +1,16 @@
 //! Checkers for bugs in the key/value clerks.
 
 use super::request_ids::{RequestIds, is_for_write};
-use super::service_evidence::{REQUEST_ID_RULE, RETRY_RULE, is_stuck_since};
-use super::thresholds::MIN_REPEATED_RPCS;
+use super::service_evidence::{REQUEST_ID_RULE, RETRY_RULE};
 use crate::analysis::citation::{CitableRpc, Citation};
-use crate::analysis::coverage::{Source, TEST_START};
+use crate::analysis::coverage::Source;
 use crate::analysis::diagnosis::{Diagnosis, Layer};
 use crate::analysis::text::format_time;
 use crate::explain::client_requests::{ClientRequest, IdFields, return_time};
 use crate::explain::service_analysis::ServiceAnalysis;
 use crate::explain::trace::{Attempt, StartUse, WriteFault};
 use record::{Invocation, OpKind};
-use std::collections::{BTreeSet, HashSet};
+use std::collections::HashSet;
 
 /// Finds an operation that went wrong because it had the same request ID as an earlier one.
 pub(super) fn find_reused_request_id(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
@@ -187,68 +186,6 @@ pub(super) fn find_return_without_success(analysis: &ServiceAnalysis<'_, '_>) ->
         .with_cause(Citation::of_operation(early.operation))
         .with_context(last.or(requests().next()).map(ClientRequest::cite_result))
         .help(help)
-        .with_layer(Some(Layer::Clerk));
-    Some(diagnosis)
-}
-
-/// Finds a clerk that keeps retrying the same servers and never tries the leader.
-pub(super) fn find_clerk_never_trying_leader(
-    analysis: &ServiceAnalysis<'_, '_>,
-) -> Option<Diagnosis> {
-    // Either source shows who leads.
-    if !analysis.covers(Source::Rpcs, TEST_START) && !analysis.covers(Source::States, TEST_START) {
-        return None;
-    }
-    let elections = analysis
-        .role_changes()
-        .iter()
-        .filter(|change| change.is_leader());
-    let election = elections.max_by_key(|change| change.term)?;
-    let leader = election.server;
-    let elected_at = election.at;
-    let leader_incarnation = |time| analysis.incarnations.running_at(leader, time);
-    if leader_incarnation(elected_at) != leader_incarnation(analysis.end) {
-        return None;
-    }
-    let pending = analysis.trace()?.pending()?;
-    let operation = pending.operation;
-    let requests = Vec::from_iter(pending.attempts.iter().map(|attempt| attempt.request));
-    let last_justified = requests
-        .iter()
-        .rposition(|request| request.sent < elected_at || request.server == Some(leader));
-    let futile_requests = &requests[last_justified.map_or(0, |position| position + 1)..];
-    let since = futile_requests.first()?.sent;
-    let servers: BTreeSet<usize> = futile_requests
-        .iter()
-        .map(|request| request.server)
-        .collect::<Option<_>>()?;
-    // A clerk may pick servers at random, so the threshold grows with the number it tried.
-    if futile_requests.len() < MIN_REPEATED_RPCS * servers.len()
-        || !is_stuck_since(analysis, &operation.call, since)
-    {
-        return None;
-    }
-    let reply_count = futile_requests
-        .iter()
-        .filter(|request| request.has_reply)
-        .count();
-    let reply_count = pending.count(reply_count);
-
-    let summary = "leader never tried. A clerk's latest retries all went to other servers.";
-    let rule = "a clerk tries another server after a timeout or a wrong-leader reply \
-                        (section 8)";
-    let diagnosis = Diagnosis::new(summary.to_string(), rule)
-        .with_cause(futile_requests[0].cite_result())
-        .with_context(Some(election.source))
-        .note(format!(
-            "it sent {} requests in a row to servers other than leader {leader}, and got \
-             {reply_count} replies",
-            pending.count(futile_requests.len())
-        ))
-        .help(
-            "move on to the next server after every failed attempt, even if this one \
-                       used to be the leader",
-        )
         .with_layer(Some(Layer::Clerk));
     Some(diagnosis)
 }

@@ -3,7 +3,7 @@
 use super::applied_order::{diagnose_relevant_jump, diagnose_snapshot_gap};
 use super::service_evidence::{
     CONSECUTIVE_ENTRIES_HELP, EITHER_LAYER_NOTE, EVERY_ENTRY_HELP, STATE_MACHINE_RULE,
-    UNDECODED_ENTRY_NOTE, is_stuck_since,
+    UNDECODED_ENTRY_NOTE,
 };
 use crate::analysis::citation::{CitableRpc, Citation};
 use crate::analysis::coverage::Source;
@@ -13,7 +13,6 @@ use crate::analysis::text::format_time;
 use crate::explain::applied_logs::{OutOfOrderApply, find_snapshot_source};
 use crate::explain::command_log::LogEntry;
 use crate::explain::service_analysis::ServiceAnalysis;
-use crate::explain::trace::Delivery;
 use record::ServiceEvent;
 use std::time::Duration;
 
@@ -120,44 +119,6 @@ fn diagnose_write_after_snapshot(
         .with_evidence(Citation::of_conversion(restored))
         .with_evidence(Citation::of_conversion(next))
         .note(EITHER_LAYER_NOTE.to_string());
-    Some(diagnosis)
-}
-
-/// Finds a key/value server that stopped applying commands after its Raft server acknowledged a
-/// snapshot, and that has a request waiting.
-pub(super) fn find_stall_after_snapshot(analysis: &ServiceAnalysis<'_, '_>) -> Option<Diagnosis> {
-    let logs = analysis.applied_logs();
-    let pending = analysis.trace()?.pending()?;
-    let entry = pending.committed_entry(analysis.command_log())?;
-    let server = entry.call.server;
-    let started = analysis.incarnation_start_time(server, analysis.end)?;
-    let last = analysis
-        .command_log()
-        .applies_until(analysis, server, analysis.end)
-        .pop();
-    let since = last.map_or(started, |last| last.event.at);
-    let last_applied = last.map_or(Some(0), |last| last.index)?;
-    let snapshot = acknowledged_snapshots(analysis, server, since)
-        .find(|rpc| rpc.index > Some(last_applied))?;
-    let mut requests = analysis.rpcs.iter().filter(|rpc| rpc.from == server);
-    let index = entry.index?;
-    let commit = requests.find(|rpc| rpc.commit >= Some(index))?;
-    if !matches!(
-        analysis.delivery(entry, server, analysis.end),
-        Delivery::NotYet
-    ) || logs
-        .snapshots_restored_by(server, since, analysis.end)
-        .count()
-        > 0
-        || !analysis.covers(Source::Conversions, since)
-        || !is_stuck_since(analysis, &pending.operation.call, commit.sent)
-    {
-        return None;
-    }
-    let diagnosis = diagnose_unrestored_snapshot(snapshot, analysis.end)
-        .with_evidence(commit.cite_request())
-        .note("it had not decoded any later entry either".to_string())
-        .help("check that neither Raft's applier nor the service's apply loop is blocked");
     Some(diagnosis)
 }
 

@@ -9,8 +9,8 @@ use crate::explain::client_requests::ClientRequest;
 use crate::explain::command_log::Fate;
 use crate::explain::handling::HandlerRun;
 use crate::explain::service_analysis::ServiceAnalysis;
-use crate::explain::trace::{Attempt, MIN_STUCK_OPERATION_TIME};
-use record::{Invocation, excerpt};
+use crate::explain::trace::Attempt;
+use record::excerpt;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
@@ -118,17 +118,4 @@ impl ServiceAnalysis<'_, '_> {
                 && first_sent.is_some_and(|at| Some(at) < started)
         })
     }
-}
-
-/// Whether a pending operation has been blocked since `since` for long enough to explain the
-/// failure. It must have been blocked for at least half of its duration, because a correct handler
-/// may wait a few seconds before it times out.
-pub(super) fn is_stuck_since(
-    analysis: &ServiceAnalysis<'_, '_>,
-    call: &Invocation,
-    since: Duration,
-) -> bool {
-    let blocked_time = analysis.end.saturating_sub(since);
-    let total_time = analysis.end.saturating_sub(call.at);
-    blocked_time >= MIN_STUCK_OPERATION_TIME && 2 * blocked_time >= total_time
 }

@@ -6,8 +6,8 @@ mod stalls;
 mod truncation;
 
 use super::{
-    Checker, DECODING_CHECKERS, Findings, HEURISTIC_CHECKERS, KEY_VALUE_CHECKERS,
-    LIVENESS_CHECKERS, REQUEST_CHECKERS, SAFETY_CHECKERS, diagnose_failure,
+    Checker, Findings, HEURISTIC_CHECKERS, KEY_VALUE_CHECKERS, LIVENESS_CHECKERS, SAFETY_CHECKERS,
+    diagnose_failure,
 };
 use crate::analysis::diagnosis::Diagnosis;
 use crate::analysis::inference::Analysis;
@@ -41,17 +41,11 @@ fn all_checkers() -> impl Iterator<Item = AnyChecker> {
             check: Box::new(|service| (checker.check)(&CheckerInput::new(service))),
             manual_entry: checker.manual_entry,
         });
-    let service_checkers = [KEY_VALUE_CHECKERS, REQUEST_CHECKERS, DECODING_CHECKERS];
-    raft_checkers.chain(
-        service_checkers
-            .into_iter()
-            .flatten()
-            .map(|checker| AnyChecker {
-                name: checker.name,
-                check: Box::new(checker.check),
-                manual_entry: checker.manual_entry,
-            }),
-    )
+    raft_checkers.chain(KEY_VALUE_CHECKERS.iter().map(|checker| AnyChecker {
+        name: checker.name,
+        check: Box::new(checker.check),
+        manual_entry: checker.manual_entry,
+    }))
 }
 
 /// Adds the client steps of a script, which [`recording_from_script`] ignores, to `recording`.

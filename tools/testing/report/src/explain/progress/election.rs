@@ -73,6 +73,20 @@ impl Wait<'_, '_, '_> {
                 && !rpc.term.is_none_or(is_won)
                 && !(rpc.has_reply && rpc.is_granted != Some(false))
         })?;
+        let voter = lost.to;
+        let is_idle = !requests
+            .iter()
+            .any(|rpc| rpc.from == voter && rpc.sent > recently_before(analysis.end));
+        if is_idle && lost.is_granted == Some(false) && since <= recently_before(analysis.end) {
+            let sentence = format!(
+                "The servers have had no leader since {}. Server {voter} denies its vote, but has \
+                 not asked for votes in the last {}.",
+                seconds(since),
+                seconds(MAX_ELECTION_TIMEOUT)
+            );
+            let stall = Stall::new(Step::AskForVotes, Some(voter), sentence);
+            return Some(stall.with_evidence([lost.cite_reply()]));
+        }
         let sentence = format!(
             "The servers have had no leader since {}. Server {} asked for votes in term {}, but \
              got no majority.",

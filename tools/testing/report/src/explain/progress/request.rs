@@ -11,6 +11,12 @@ use crate::explain::trace::{Attempt, Delivery, OperationTrace, StartUse};
 use record::{CommandEvent, Focus, ServiceEvent};
 use std::collections::BTreeSet;
 
+const STUCK_HANDLER_HELP: &str = "a handler gives up if `start` refuses its command, if the term \
+    changes, or if another command is applied at its index (docs/lab3.md, part 3A, second task)";
+
+const NEXT_SERVER_HELP: &str = "the clerk moves on to the next server after every failed attempt, \
+    even from one that used to be the leader (docs/lab3.md, part 3A, step 5)";
+
 impl<'a> Wait<'_, '_, 'a> {
     /// Follows a command that a test of Lab 2 passed to `start`, until all servers have applied it.
     pub(super) fn follow_command_of_test(&self) -> Option<Stall> {
@@ -223,11 +229,12 @@ impl<'a> Wait<'_, '_, 'a> {
             && self.is_overdue(waiting.request.sent)
             && last.is_none_or(|last| last.request.number != waiting.request.number)
         {
-            return Some(stall(format!(
+            let ending = format!(
                 "the clerk is still waiting for the request that server {} got at {}",
                 waiting.request.server?,
                 seconds(waiting.request.arrived?)
-            )));
+            );
+            return Some(stall(ending).with_help(STUCK_HANDLER_HELP));
         }
         if let Some(attempt) = last {
             let arrived = seconds(attempt.request.arrived?);
@@ -246,7 +253,8 @@ impl<'a> Wait<'_, '_, 'a> {
             "no request of the clerk has reached it since {}",
             seconds(since)
         );
-        (!has_reached_leader && analysis.covers(Source::Requests, since)).then(|| stall(ending))
+        (!has_reached_leader && analysis.covers(Source::Requests, since))
+            .then(|| stall(ending).with_help(NEXT_SERVER_HELP))
     }
 }
 

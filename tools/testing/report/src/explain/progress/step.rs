@@ -53,8 +53,8 @@ impl Step {
                  twice (docs/lab2.md, the hints of parts 2A and 2B)"
             }
             Step::AskForVotes => {
-                "the election timer runs on every server but the leader, also after a restart, \
-                 after a lost election, and after stepping down (docs/lab2.md, part 2A, step 4)"
+                "the election timer runs on every server but the leader, also after a restart or \
+                 stepping down, and a denied vote does not reset it (docs/lab2.md, part 2A, step 4)"
             }
             Step::GetMajority => {
                 "check the fields of RequestVote, when a vote is granted, and that every server's \
@@ -74,8 +74,8 @@ impl Step {
                 "on the leader, `start` appends the command (docs/lab2.md, part 2B, step 2)"
             }
             Step::TakeRequest => {
-                "the clerk tries each server in turn, and a handler passes its request to `start` \
-                 (docs/lab3.md, part 3A, steps 3 to 5)"
+                "a handler passes every request to `start`, even a retry, unless it has the result \
+                 (docs/lab3.md, part 3A, step 3)"
             }
             Step::SendEntry => {
                 "a leader sends each follower the entries from its nextIndex on, or a snapshot if \
@@ -94,7 +94,7 @@ impl Step {
                  entry with `command_valid` set (docs/lab2.md, part 2B, step 4)"
             }
             Step::Decode => {
-                "Raft must send each committed entry on the apply channel, and the apply loop must \
+                "Raft must send each entry and snapshot on the apply channel, and the apply loop must \
                  keep receiving (docs/lab2.md, part 2B, step 4; docs/lab3.md, part 3A, step 4)"
             }
             Step::Reply => {

@@ -52,11 +52,10 @@ fn handler_that_waits_for_a_lock_is_not_blamed() {
     let new_leader = "15 0>2 vote 3 0/0 yes; 20 0>1 append 3 0/0 yes";
     let script = format!("{PENDING_PUT}; 12 ask 1 5 no; {new_leader}");
     let mut recording = record_failure(&script);
-    for (servers, is_blamed) in [(vec![0], true), (vec![1], false)] {
+    for (servers, is_blamed) in [(vec![], true), (vec![1], false)] {
         recording.set_locked_out_handlers(servers);
-        let diagnosis = event_history(&Analysis::new(&recording), false).diagnosis;
-        let is_stuck = diagnosis.is_some_and(|one| one.summary.starts_with("stuck handler"));
-        assert_eq!(is_stuck, is_blamed);
+        let stall = event_history(&Analysis::new(&recording), false).stall;
+        assert_eq!(stall.unwrap().help.is_some(), is_blamed);
     }
 }
 
