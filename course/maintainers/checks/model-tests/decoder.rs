@@ -148,6 +148,23 @@ fn every_value_in_every_format_is_read_correctly_or_unknown() {
     assert!(problems.is_empty(), "{problems:#?}");
 }
 
+#[test]
+fn without_the_start_of_the_run_an_index_is_read_correctly_or_unknown() {
+    for truth in (0..SEED_COUNT / 10).map(|seed| run_model(seed, None)) {
+        for (name, format) in FORMATS {
+            let mut recorded = record_in_format(&truth, format);
+            let dropped = truth.rpcs.len() / 2;
+            (0..dropped).for_each(|_| recorded.drop_oldest());
+            let read = Recording::from_recorded(truth.servers.clone(), &recorded, true);
+            for (truth, read) in truth.rpcs[dropped..].iter().zip(&read.rpcs) {
+                if truth.kind == RpcKind::Append && read.index.is_some() {
+                    assert_eq!(read.index, truth.index, "{name}");
+                }
+            }
+        }
+    }
+}
+
 fn diagnosing_checker_name(recording: &Recording) -> Option<&'static str> {
     let analysis = Analysis::new(recording);
     Some(first_safety_violation(&CheckerInput::new(&analysis))?.checker_name)

@@ -57,14 +57,9 @@ pub(super) fn identify_fields(
         || infer_prev_log_index_slots(appends, observations),
         |slot| vec![slot],
     );
-    let sources = slots.into_iter().map(|slot| {
-        let mut offset = measure_index_offset(appends, slot, observations, rpcs);
-        // Without the start of the test, there may be nothing to measure. Such a recording is not
-        // complete, so it cannot fail a run of the hunt.
-        if named_index.is_some() && !observations.has_all_rpcs {
-            offset = offset.or(Some(0));
-        }
-        CandidateField { slot, offset }
+    let sources = slots.into_iter().map(|slot| CandidateField {
+        slot,
+        offset: measure_index_offset(appends, slot, observations, rpcs),
     });
     appends.columns.index = FieldCandidates(sources.collect());
     if appends.columns.index_term.0.is_empty() {
