@@ -9,7 +9,7 @@ use crate::explain::checkers::thresholds::MAX_REACTION_TIME;
 use crate::explain::command_log::{Fate, LogEntry};
 use crate::explain::trace::{Attempt, Delivery, OperationTrace, StartUse};
 use record::{CommandEvent, Focus, ServiceEvent};
-use std::collections::BTreeSet;
+use std::collections::HashMap;
 
 const STUCK_HANDLER_HELP: &str = "a handler gives up if `start` refuses its command, if the term \
     changes, or if another command is applied at its index (docs/lab3.md, part 3A, second task)";
@@ -26,9 +26,15 @@ impl<'a> Wait<'_, '_, 'a> {
         }
         let events = analysis.servers.marks.iter();
         let (applies, starts): (Vec<_>, Vec<_>) = events.partition(|event| event.is_applied());
-        let applied = BTreeSet::from_iter(applies.iter().map(|e| (e.index, &e.command)));
+        let newest_first = applies.iter().rev();
+        let first_applies: HashMap<_, _> = newest_first
+            .map(|apply| ((apply.index, &apply.command), apply.at))
+            .collect();
         let commands = starts.iter().filter_map(|start| {
-            let is_committed = applied.contains(&(start.index, &start.command));
+            // A retry on a stale leader can return an index that the command already has.
+            let is_committed = first_applies
+                .get(&(start.index, &start.command))
+                .is_some_and(|at| *at >= start.since);
             let leader = self.leadership_at(start.server, start.at);
             let leader = leader.filter(|_| start.at >= self.since);
             let command = Command {
