@@ -8,6 +8,9 @@ const MAX_LINES: usize = 30;
 const LABEL_COLUMNS: usize = 22;
 const MAX_CELL_COLUMNS: usize = 11;
 
+/// Only the start of a longer message is kept, so that a large snapshot is not copied.
+const MAX_MESSAGE_BYTES: usize = 64 << 10;
+
 /// A request is recent for this long. If its handler runs for longer, it is slow.
 const RECENT_TIME: Duration = Duration::from_secs(1);
 
@@ -68,7 +71,7 @@ impl RpcTable {
         route.sent += 1;
         route.ticket = id << ROUTE_BITS | index as u64;
         (route.time, route.reply, route.failure) = (at, None, None);
-        request.args[..].clone_into(&mut route.args);
+        truncate(request.args).clone_into(&mut route.args);
         route.args_type = request.args.type_name();
         route.ticket
     }
@@ -87,7 +90,7 @@ impl RpcTable {
                 route.answered += 1;
                 route.running.retain(|(other, _)| *other != ticket);
                 if ticket == route.ticket {
-                    route.reply = Some(reply.to_vec());
+                    route.reply = Some(truncate(reply).to_vec());
                 }
             }
             Step::Fails(failure) if ticket == route.ticket => route.failure = Some(failure),
@@ -199,6 +202,10 @@ impl RpcTable {
             (None, None) => format!("{args} -> no reply yet"),
         }
     }
+}
+
+fn truncate(message: &[u8]) -> &[u8] {
+    &message[..message.len().min(MAX_MESSAGE_BYTES)]
 }
 
 /// A `BTreeSet` would do this too, but it takes longer to compile.
