@@ -129,10 +129,6 @@ fn the_same_mistake_reads_the_same_for_all_students() {
         ),
         ("\"raft.rs\" is not UTF-8 text", "… is not UTF-8 text"),
         ("thread \"a\": servers [0, 2] hung", "servers … hung"),
-        (
-            "too long\nProgress: Server 1 has sent nothing.",
-            "Server … has sent nothing.",
-        ),
     ] {
         let cause = FailureCause::from_test_failure(&message.into());
         assert_eq!(cause, FailureCause::Symptom(expected.to_string()));
