@@ -121,9 +121,10 @@ mutants:
 right:
 	course/check 'right/*'
 
-# Each of the six long checks has a short version in CI or in the full check.
+# Each of the six long checks has a short version in CI or in the full check. The others emulate
+# another platform.
 SOAK_CHECKS = tests/switches tests/planted-bugs hunt/ten-minutes class/evenings \
-  grader-faults/every-pair manual/cargo-test 'platforms/arm-*'
+  grader-faults/every-pair manual/cargo-test 'platforms/arm-*' platforms/wine
 
 full-check:
 	.ci/full-check $(SOAK_CHECKS)

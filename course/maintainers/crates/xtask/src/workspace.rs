@@ -49,8 +49,7 @@ fn create_copy(context: &Context<'_>, solution: &Solution) -> Result<PathBuf> {
     shell.change_dir(shell.create_dir(&copy)?);
     let target = if solution.base == Base::Starter {
         unpack_handout(context)?;
-        // A separate build folder proves that the handout needs nothing else from this workspace.
-        context.root.join("target/starter")
+        prepare_handout_build_folder(context)?
     } else {
         copy_tracked_files(context, &copy)?;
         context.root.join("target")
@@ -62,6 +61,19 @@ fn create_copy(context: &Context<'_>, solution: &Solution) -> Result<PathBuf> {
     }
     touch_lab_sources(&copy)?;
     Ok(target)
+}
+
+/// Returns the handout's own build folder, which starts with the crates that are already built.
+fn prepare_handout_build_folder(context: &Context<'_>) -> Result<PathBuf> {
+    let folder = context.root.join("target/starter");
+    let built = context.root.join("target/debug");
+    if !folder.exists() && built.exists() {
+        // An interrupted run must not leave an incomplete copy behind.
+        let staging = context.shell.create_dir(context.scratch.join("starter"))?;
+        context.run(cmd!(context.shell, "cp -a {built} {staging}"))?;
+        fs::rename(staging, &folder)?;
+    }
+    Ok(folder)
 }
 
 /// Removes the copy if there is one, and keeps cargo from reusing its build in the real workspace.
