@@ -7,7 +7,7 @@ use grade::Reason;
 const DIAGNOSIS_MARKER: &str = " Why: ";
 
 /// The text that precedes the sentence about the step that did not happen.
-const PROGRESS_MARKER: &str = "\nProgress: ";
+const PROGRESS_MARKER: &str = " Progress: ";
 
 /// Why a build or a test failed. The text omits details that vary between runs, such as server
 /// numbers and keys.
@@ -35,7 +35,8 @@ impl FailureCause {
                 FailureCause::Diagnosis(strip_run_details(kind))
             }
             None => {
-                let progress = reason.text.split_once(PROGRESS_MARKER);
+                let text = reason.single_line_text();
+                let progress = text.split_once(PROGRESS_MARKER);
                 let symptom = progress.map_or(&*reason.text, |(_, sentence)| sentence);
                 FailureCause::Symptom(strip_run_details(symptom))
             }

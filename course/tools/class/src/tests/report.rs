@@ -5,7 +5,7 @@ use crate::grading::failure_summary::FailureCause;
 use crate::grading::grades::{Grade, Status};
 use crate::results::score_export;
 use crate::tables::reader::parse_table;
-use grade::{GradingResult, REVIEW_MARKER};
+use grade::{GradingResult, REVIEW_MARKER, Reason};
 
 /// Returns the grade for one test that failed with this `hint`.
 fn failed_grade(student: &str, hint: &str) -> Grade {
@@ -118,6 +118,19 @@ fn the_report_groups_failures_by_diagnosis_and_keeps_names_as_text() {
     let link = "<a href=\"b%3Cscript%3E%E2%80%AE%23.txt\">b&lt;script> #</a>";
     assert_contains(&page, link);
     assert!(!page.contains("<script>") && !page.contains("one rule"));
+}
+
+#[test]
+fn a_failure_without_a_diagnosis_is_grouped_by_where_progress_stopped() {
+    // A stored result has the same text on one line.
+    for separator in ["\n", ". "] {
+        let reason = Reason {
+            text: format!("too long{separator}Progress: Server 1 has sent nothing."),
+            ..Reason::default()
+        };
+        let expected = FailureCause::Symptom("Server … has sent nothing.".to_string());
+        assert_eq!(FailureCause::from_test_failure(&reason), expected);
+    }
 }
 
 #[test]
