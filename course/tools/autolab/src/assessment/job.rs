@@ -5,8 +5,6 @@
 use crate::options::{HIDDEN_TESTS_DIR, Options};
 use anyhow::{Context, Result, ensure};
 use cargo_metadata::MetadataCommand;
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use grade::{HiddenTests, workspace};
 use handin::tar_writer::{FIXED_MTIME, TarWriter};
 use serde_json::{Map, Value};
@@ -14,7 +12,7 @@ use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{self, Write};
+use std::io::{Seek, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -81,13 +79,12 @@ fn pack_as_nested_tar(
     directory: &Path,
     hidden: Option<&HiddenTests>,
     other_files: &[(&str, Vec<u8>)],
-) -> io::Result<Vec<u8>> {
+) -> Result<Vec<u8>> {
     let mut inner = TarWriter::new();
     inner.add_tree(directory)?;
-    let mut gzip = GzEncoder::new(Vec::new(), Compression::best());
-    gzip.write_all(&inner.finish()?)?;
+    let compressed = compress(&inner.finish()?)?;
     let mut outer = TarWriter::new();
-    outer.add_file(Path::new("lab.tar.gz"), &gzip.finish()?, FIXED_MTIME)?;
+    outer.add_file(Path::new("lab.tar.gz"), &compressed, FIXED_MTIME)?;
     for (name, source) in hidden.iter().flat_map(|hidden| hidden.files()) {
         let path = Path::new(HIDDEN_TESTS_DIR).join(name);
         outer.add_file(&path, source.as_bytes(), FIXED_MTIME)?;
@@ -95,7 +92,19 @@ fn pack_as_nested_tar(
     for (path, contents) in other_files {
         outer.add_file(Path::new(path), contents, FIXED_MTIME)?;
     }
-    outer.finish()
+    Ok(outer.finish()?)
+}
+
+/// Runs gzip, which is several times faster than a crate in this unoptimized program.
+fn compress(bytes: &[u8]) -> Result<Vec<u8>> {
+    let mut input = tempfile::tempfile()?;
+    input.write_all(bytes)?;
+    input.rewind()?;
+    let output = Command::new("gzip").arg("-n").stdin(input).output();
+    let output = output.context("cannot start gzip")?;
+    let errors = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "gzip failed: {errors}");
+    Ok(output.stdout)
 }
 
 /// Installs a signal handler that deletes `directory` and exits the process on SIGINT or SIGTERM.
