@@ -31,5 +31,7 @@ case " $* " in
   exec "$@" $GRADE_SUBMISSION_FLAGS
   ;;
 *" --crate-name test_test "*) exec "$@" $GRADE_TEST_FLAGS ;;
+# A build script gets its package's optimization level, but runs only for a moment.
+*" --crate-name build_script_build "*) exec "$@" -Copt-level=0 ;;
 esac
 exec "$@"
