@@ -22,7 +22,7 @@ pub fn grade_one_test(options: &Options) -> Result<()> {
         println!("note: the grader was not tried, because this machine's Rust is not {version}.");
         return Ok(());
     }
-    if options.uses_cargo_script() && !cfg!(target_os = "linux") {
+    if options.uses_cargo_script() && !cfg!(all(target_os = "linux", not(as_macos))) {
         println!("note: grade-with-cargo was not tried, because it needs Linux.");
         return Ok(());
     }
