@@ -13,12 +13,16 @@ fn use_stack(kib: usize) {
 }
 
 /// Every thread uses twice std's default stack, and those that may run a clerk use far more.
+/// On Arm, a simulated thread has only 2 MiB (see docs/differences.md).
 pub fn recurses_deeply() {
-    use_stack(16 << 10);
-    harness::spawn_client("client", || use_stack(16 << 10)).wait();
-    let thread = std::thread::spawn(|| use_stack(4 << 10));
+    let is_scarce = cfg!(target_arch = "aarch64") && sim::is_simulated();
+    let clerk_kib = if is_scarce { 1 << 10 } else { 16 << 10 };
+    let other_kib = if is_scarce { 1 << 10 } else { 4 << 10 };
+    use_stack(clerk_kib);
+    harness::spawn_client("client", move || use_stack(clerk_kib)).wait();
+    let thread = std::thread::spawn(move || use_stack(other_kib));
     thread.join().expect("it does not panic");
-    harness::spawn("pool thread", || use_stack(4 << 10)).wait();
+    harness::spawn("pool thread", move || use_stack(other_kib)).wait();
 }
 
 /// A server's thread must not inherit the deep stack of a client that has finished.
