@@ -11,10 +11,9 @@ const ARM_TARGET: &str = "aarch64-unknown-linux-gnu";
 
 /// The emulator runs inside the process that it emulates. It adds a thread, so the process counts
 /// one too many and refuses to fork. Its own memory also counts toward `ulimit -v`.
-const TESTS_THAT_CANNOT_BE_EMULATED: [&str; 6] = [
+const TESTS_THAT_CANNOT_BE_EMULATED: [&str; 5] = [
     "large_stacks_do_not_use_up_a_limit",
     "a_simulation_has_few_kernel_threads",
-    "a_failed_fork_does_not_start_its_parent_again",
     "run_in_a_fork_matches_the_run_in_a_new_process",
     "a_brief_failure_has_the_same_first_line_but_no_backtrace_or_diagnosis",
     "running_out_of_memory_for_stacks_fails_the_test",
