@@ -54,12 +54,7 @@ pub const FUNCTION_CHECKS: &[FunctionCheck] = &[
     check(
         "autolab/gradescope",
         autolab::check_gradescope,
-        "Gradescope's scripts install the grader and grade each kind of upload.",
-    ),
-    check(
-        "autolab/gradescope-2d",
-        autolab::check_gradescope_2d,
-        "Gradescope's scripts grade part 2D, and give no points for skipped tests.",
+        "Gradescope's scripts install the grader, and grade each kind of upload, also of 2D.",
     ),
     check(
         "hunt/replays",

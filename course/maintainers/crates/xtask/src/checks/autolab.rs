@@ -204,7 +204,7 @@ pub fn check_gradescope(context: &Context<'_>) -> Result<()> {
     require_image_builder(context)?;
     use_mock_docker(context)?;
     context.run(cmd!(shell, "make handin"))?;
-    build_gradescope_image(context, "")?;
+    build_gradescope_image(context)?;
 
     let submission = shell.create_dir(context.scratch.join("submission"))?;
     let expect = |options: &str, points: f64, text: &str| {
@@ -236,40 +236,47 @@ pub fn check_gradescope(context: &Context<'_>) -> Result<()> {
     shell.write_file(&server, source + "fn broken() -> u64 { \"no number\" }\n")?;
     expect("", 0.0, "It does not compile: kvraft/src/server.rs, line ")?;
     shell.remove_path(&server)?;
-    expect("", 0.0, "The submission is missing server.rs.")
+    expect("", 0.0, "The submission is missing server.rs.")?;
+    grade_part_2d_on_gradescope(context)
 }
 
-/// Grades part 2D, with and without the line that turns on its tests.
-pub fn check_gradescope_2d(context: &Context<'_>) -> Result<()> {
+/// Grades part 2D, with and without the line that turns on its tests. It reuses the image, with the
+/// options that are in 2D's own zip.
+fn grade_part_2d_on_gradescope(context: &Context<'_>) -> Result<()> {
     let shell = &context.shell;
-    require_image_builder(context)?;
-    use_mock_docker(context)?;
     context.run(cmd!(shell, "make handin LAB=2D"))?;
-    build_gradescope_image(context, "2D")?;
+    let zip = pack_for_gradescope(context, "2D")?;
+    let options = context.read(cmd!(shell, "bsdtar -xOf {zip} options"))?;
 
-    let submission = shell.create_dir(context.scratch.join("submission"))?;
+    let submission = shell.create_dir(context.scratch.join("submission-2d"))?;
     context.run(cmd!(shell, "tar -xf lab2d-handin.tar -C {submission}"))?;
-    assert_gradescope_result(context, &submission, "", 35.0, "35 of 35 points")?;
+    assert_gradescope_result(context, &submission, &options, 35.0, "35 of 35 points")?;
 
     let raft = submission.join("raft.rs");
     let source = shell.read_file(&raft)?;
     shell.write_file(&raft, source.replace("crate::enable_2d_tests!();", ""))?;
-    assert_gradescope_result(context, &submission, "", 0.0, "to opt in")
+    assert_gradescope_result(context, &submission, &options, 0.0, "to opt in")
 }
 
-/// Builds the image `gradescope` for a part. Like Gradescope, it unpacks the zip in `source`,
-/// copies `run_autograder` next to that folder, and runs `setup.sh` once. An empty part means the
-/// default.
-fn build_gradescope_image(context: &Context<'_>, part: &str) -> Result<()> {
-    context.require("command -v bsdtar")?;
+/// Runs `make gradescope`, and returns the name of the zip. An empty part means the default.
+fn pack_for_gradescope(context: &Context<'_>, part: &str) -> Result<String> {
     let shell = &context.shell;
     let time = context.settings.grading_time.as_ref();
     let variable = time.map(|time| format!("GRADESCOPE=--time {time}"));
     context.run(cmd!(shell, "make gradescope LAB={part} {variable...}"))?;
     let name = query_lab(context, "name", part)?;
+    Ok(format!("{name}-gradescope.zip"))
+}
+
+/// Builds the image `gradescope`. Like Gradescope, it unpacks the zip in `source`, copies
+/// `run_autograder` next to that folder, and runs `setup.sh` once.
+fn build_gradescope_image(context: &Context<'_>) -> Result<()> {
+    context.require("command -v bsdtar")?;
+    let shell = &context.shell;
+    let zip = pack_for_gradescope(context, "")?;
     let folder = context.scratch.join("gradescope-image");
     let source = shell.create_dir(folder.join("source"))?;
-    context.run(cmd!(shell, "bsdtar -xf {name}-gradescope.zip -C {source}"))?;
+    context.run(cmd!(shell, "bsdtar -xf {zip} -C {source}"))?;
     shell.write_file(folder.join("Dockerfile"), GRADESCOPE_DOCKERFILE)?;
     context.run(cmd!(shell, "docker build -t gradescope {folder}"))?;
     Ok(())
