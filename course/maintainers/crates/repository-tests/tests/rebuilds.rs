@@ -29,7 +29,7 @@ type FeaturesByDependency = BTreeMap<String, BTreeSet<String>>;
 /// Asks cargo which features it enables in each dependency when it builds the selected packages.
 fn resolve_features(package_selection: &[&str]) -> FeaturesByDependency {
     let output = Command::new(env!("CARGO"))
-        .args(["tree", "--locked", "--offline", "--edges=normal,build,dev"])
+        .args(["tree", "--locked", "--edges=normal,build,dev"])
         .args(["--no-dedupe", "--prefix=none", "--format={p}|{f}"])
         .args(package_selection)
         .current_dir(repository_root())
