@@ -4,6 +4,9 @@
 //! the thread's name and aborts the process. This module catches the resulting SIGABRT. The signal
 //! stack that std allocates is too small for taking a backtrace, so each thread installs a larger
 //! one first, which std then leaves in place.
+//!
+//! Only the first thread that faults reaches std's handler. A second one would wait there for a
+//! lock that the first still holds, give up, and end the process with SIGSEGV.
 
 use super::address_space::map_anywhere;
 use super::signal_backtraces::AddressBuffer;
@@ -13,6 +16,12 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 static OVERFLOW_CALLBACK: OnceLock<fn()> = OnceLock::new();
+
+type FaultHandler = unsafe extern "C" fn(c_int, *mut libc::siginfo_t, *mut c_void);
+
+static STD_FAULT_HANDLER: OnceLock<FaultHandler> = OnceLock::new();
+
+static HAS_FAULTED: AtomicBool = AtomicBool::new(false);
 
 static HAS_OVERFLOWED: AtomicBool = AtomicBool::new(false);
 
@@ -30,6 +39,37 @@ pub fn catch_stack_overflows(on_overflow: fn()) {
         let mut action: libc::sigaction = std::mem::zeroed();
         action.sa_sigaction = handle_sigabrt as *const () as usize;
         libc::sigaction(libc::SIGABRT, &action, std::ptr::null_mut());
+    }
+    wrap_std_fault_handler();
+}
+
+/// Puts [`handle_sigsegv`] in front of std's handler.
+fn wrap_std_fault_handler() {
+    // SAFETY: an all-zero `sigaction` is valid. With `SA_SIGINFO`, `sa_sigaction` is the address of
+    // a `FaultHandler`, and the new handler has that type too.
+    unsafe {
+        let mut action: libc::sigaction = std::mem::zeroed();
+        libc::sigaction(libc::SIGSEGV, std::ptr::null(), &mut action);
+        if action.sa_flags & libc::SA_SIGINFO != 0 {
+            let handler = std::mem::transmute::<usize, FaultHandler>(action.sa_sigaction);
+            let _ = STD_FAULT_HANDLER.set(handler);
+            action.sa_sigaction = handle_sigsegv as FaultHandler as usize;
+            libc::sigaction(libc::SIGSEGV, &action, std::ptr::null_mut());
+        }
+    }
+}
+
+unsafe extern "C" fn handle_sigsegv(
+    signal: c_int,
+    info: *mut libc::siginfo_t,
+    context: *mut c_void,
+) {
+    if HAS_FAULTED.swap(true, Ordering::Relaxed) {
+        // The first thread ends the process. After a return, this one only faults again.
+        wait_for_report();
+    } else if let Some(handler) = STD_FAULT_HANDLER.get() {
+        // SAFETY: these are the arguments that the kernel would have passed to it.
+        unsafe { handler(signal, info, context) };
     }
 }
 
@@ -60,6 +100,11 @@ extern "C" fn handle_sigabrt(_signal: c_int) {
         on_overflow();
     }
     HAS_OVERFLOWED.store(true, Ordering::Release);
+    wait_for_report();
+}
+
+/// Gives another thread ten seconds to report the overflow and exit the process.
+fn wait_for_report() {
     for _ in 0..100 {
         // SAFETY: without descriptors, the call only waits. Unlike a sleep, it is not simulated.
         unsafe { libc::poll(std::ptr::null_mut(), 0, 100) };

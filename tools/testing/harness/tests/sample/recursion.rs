@@ -42,6 +42,14 @@ pub fn uses_much_memory() {
     sim::unsimulated(|| std::thread::sleep(std::time::Duration::from_secs(20)));
 }
 
+/// A recursive handler does this, because the leader calls it on all followers at once.
+pub fn overflows_on_many_threads() {
+    for _ in 0..4 {
+        std::thread::spawn(|| recurse(u64::MAX));
+    }
+    std::thread::sleep(std::time::Duration::from_secs(60));
+}
+
 pub fn overflows_while_recording() {
     record::with_rpcs(|_, _| record::with_cluster_events(|_| recurse(u64::MAX)));
 }
