@@ -189,7 +189,8 @@ fn list_always_forbidden_calls() -> Result<Calls> {
     }
     // These requests type into the terminal, where the user's shell would run the text.
     for request in [libc::TIOCSTI, libc::TIOCLINUX] {
-        calls.add_if(libc::SYS_ioctl, &[(1, Eq, request as i32)])?;
+        // Their type differs between glibc and musl.
+        calls.add_if(libc::SYS_ioctl, &[(1, Eq, request as _)])?;
     }
     // Lowering another process's limit on CPU time would kill it.
     calls.add_if(libc::SYS_prlimit64, &[(0, Ne, 0)])?;
