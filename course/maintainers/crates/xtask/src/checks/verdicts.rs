@@ -54,6 +54,9 @@ struct Grade {
 pub fn check(context: &Context<'_>) -> Result<()> {
     let release = release::read_newest(context)?;
     let checkout = release::check_out(context, &release)?;
+    for lab in [&checkout, context.root] {
+        prepare_grader(context, lab)?;
+    }
     let archive = context.scratch.join("handin.tar");
     let mut problems = Vec::new();
     for submission in &SUBMISSIONS {
@@ -82,6 +85,18 @@ pub fn check(context: &Context<'_>) -> Result<()> {
         "the comparison with {release} failed:\n{}",
         problems.join("\n")
     );
+    Ok(())
+}
+
+/// Builds the grader of the workspace `lab`, and its cache. On a busy machine, that takes longer
+/// than [`grade`] waits for the tests to start.
+fn prepare_grader(context: &Context<'_>, lab: &Path) -> Result<()> {
+    let _in_lab = context.shell.push_dir(lab);
+    let command = cmd!(
+        context.shell,
+        "cargo run -q -p grade --bin grade -- prepare --cache {lab}/target/gallery"
+    );
+    context.run(command.env("CARGO_TARGET_DIR", lab.join("target")))?;
     Ok(())
 }
 
