@@ -47,8 +47,8 @@ const FORBIDDEN_SYSCALLS: [(&str, c_long, usize); 6] = [
 const ESCAPING_SYSCALLS: [(&str, c_long, [i32; 4]); 12] = {
     use libc::*;
     [
-        ("TIOCSTI", SYS_ioctl, [-1, TIOCSTI as i32, 0, 0]),
-        ("TIOCLINUX", SYS_ioctl, [-1, TIOCLINUX as i32, 0, 0]),
+        ("TIOCSTI", SYS_ioctl, [-1, TIOCSTI as _, 0, 0]),
+        ("TIOCLINUX", SYS_ioctl, [-1, TIOCLINUX as _, 0, 0]),
         ("prlimit", SYS_prlimit64, [i32::MAX, 0, 0, 0]),
         ("truncate", SYS_truncate, [0; 4]),
         ("O_TRUNC", SYS_openat, [-1, 0, O_TRUNC, 0]),
