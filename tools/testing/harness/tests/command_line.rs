@@ -298,7 +298,7 @@ fn filter_may_match_in_another_binary_that_cargo_runs() {
         (".", "OnlyInTwo", 4),
         (".", "-- dies_not only_in_two --skip dies_not", 0),
         (".", "-- only_in_two --skip only", 4),
-        // Without a simulator, the two skipped samples are ignored too.
+        // Without a simulator, `--ignored` would run these two samples, which need one.
         (".", "-- --ignored --skip measures_time --skip too_slow", 0),
         (".", "only_in_two -- --ignored", 4),
         (".", "ignored_in_two", 4),
