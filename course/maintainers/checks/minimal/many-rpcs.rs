@@ -1,6 +1,16 @@
 // debugging.check appends this test to the minimal handout's kvraft/tests/test_test.rs. Five
 // servers answer five methods each, with long messages that differ from server to server. The last
-// request has the wrong type, and its server is unreachable.
+// request has the wrong type, and its server is unreachable. Afterward, decoding is as slow as on
+// a busy machine.
+
+static HAS_FAILED: std::sync::Once = std::sync::Once::new();
+
+fn decode_slowly<'de, D: serde::Deserializer<'de>>(decoder: D) -> Result<i64, D::Error> {
+    if HAS_FAILED.is_completed() {
+        std::thread::sleep(std::time::Duration::from_millis(80));
+    }
+    serde::Deserialize::deserialize(decoder)
+}
 
 #[derive(Default, serde::Serialize, serde::Deserialize)]
 enum Verdict {
@@ -13,6 +23,7 @@ enum Verdict {
 struct LongMessage {
     entries: Vec<(u64, String)>,
     value: String,
+    #[serde(deserialize_with = "decode_slowly")]
     last_field: i64,
 }
 
@@ -46,5 +57,6 @@ fn fails_after_many_rpcs() {
     let end = net.make_end("disabled");
     net.connect("disabled", 0);
     end.call("Echo.A", &7_u8, &mut Verdict::Unknown);
+    HAS_FAILED.call_once(|| {});
     panic!("on purpose");
 }

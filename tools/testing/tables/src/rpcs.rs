@@ -83,7 +83,7 @@ impl RpcTable {
 
     /// Records that the RPC with this ticket reached a new stage.
     pub fn record_step(&mut self, ticket: u64, at: Duration, step: Step<'_>) {
-        let route = &mut self.routes[usize::from(ticket as u16)];
+        let route = &mut self.routes[route_index(ticket)];
         match step {
             Step::Arrives => route.running.push((ticket, at)),
             Step::Answers(reply) => {
@@ -100,7 +100,8 @@ impl RpcTable {
 
     /// Formats the table as of `now`. To save lines, it omits the oldest messages of each method.
     pub fn describe(&self, now: Duration, width: usize) -> String {
-        let describe = |max_rows| self.format(now, width, max_rows, &|_| true);
+        let messages = self.describe_routes();
+        let describe = |max_rows| self.format(now, width, &messages, max_rows, &|_| true);
         let mut texts = [usize::MAX, 4, 3, 2, 1].into_iter().map(describe);
         let fitting = texts.find(|text| text.lines().count() <= MAX_LINES);
         fitting.unwrap_or_else(|| describe(0))
@@ -114,7 +115,7 @@ impl RpcTable {
         width: usize,
         is_wanted: &dyn Fn(&str) -> bool,
     ) -> String {
-        self.format(now, width, 1, &|route| {
+        self.format(now, width, &self.describe_routes(), 1, &|route| {
             is_wanted(&route.method) && route.failure.is_none() && route.time + RECENT_TIME >= now
         })
     }
@@ -123,6 +124,7 @@ impl RpcTable {
         &self,
         now: Duration,
         width: usize,
+        route_messages: &[String],
         max_rows: usize,
         may_list: &dyn Fn(&Route) -> bool,
     ) -> String {
@@ -167,8 +169,8 @@ impl RpcTable {
                 let Some(&last) = routes.iter().find(|route| may_list(route)) else {
                     break;
                 };
-                let mut messages = self.describe_messages(last);
-                let is_same = |route: &mut &Route| self.describe_messages(route) == messages;
+                let mut messages = route_messages[route_index(last.ticket)].clone();
+                let is_same = |r: &mut &Route| route_messages[route_index(r.ticket)] == messages;
                 let same = Vec::from_iter(routes.extract_if(.., is_same));
                 let names = sort_distinct(same.iter().map(|route| &*route.server)).join(",");
                 let mut times = vec![seconds(same[same.len() - 1].time), seconds(same[0].time)];
@@ -189,6 +191,11 @@ impl RpcTable {
         text
     }
 
+    /// Decodes the last messages of each route. That is slow, so each table does it only once.
+    fn describe_routes(&self) -> Vec<String> {
+        Vec::from_iter(self.routes.iter().map(|r| self.describe_messages(r)))
+    }
+
     fn describe_messages(&self, route: &Route) -> String {
         // A handler accepts some types besides its own, but only its reply proves that.
         let accepts = |one: &&Describers| one.args_type == route.args_type || route.reply.is_some();
@@ -202,6 +209,10 @@ impl RpcTable {
             (None, None) => format!("{args} -> no reply yet"),
         }
     }
+}
+
+fn route_index(ticket: u64) -> usize {
+    usize::from(ticket as u16)
 }
 
 fn truncate(message: &[u8]) -> &[u8] {
