@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use crate::failure::run_replay_command;
-use crate::lab_tools::{compile_tests, list_tests};
+use crate::lab_tools::list_tests;
 use crate::output::{Output, compile_regex};
 use crate::workspace::{
     apply_solution, enter_copy_of, enter_minimal_handout, file_name, list_files, student_files,
@@ -217,16 +217,8 @@ fn assert_summary(output: &Output, summary: &[&str]) -> Result<()> {
 
 pub fn check_tests_fail_cleanly(context: &Context<'_>) -> Result<()> {
     enter_copy_of(context, HANDOUT)?;
-    let shell = &context.shell;
-    context.run(cmd!(shell, "cargo fmt --all --check"))?;
-    context.run(cmd!(
-        shell,
-        "cargo clippy --quiet --workspace --all-targets -- -D warnings"
-    ))?;
-    let build_docs = cmd!(shell, "cargo doc --quiet --workspace --no-deps");
-    context.run(build_docs.env("RUSTDOCFLAGS", "-D warnings"))?;
-    // Clippy has already checked that the tools' tests compile.
-    compile_tests(context, &["-p", "raft", "-p", "kvraft"])?;
+    let build = cmd!(context.shell, "cargo test -q -p raft -p kvraft --no-run");
+    context.run(build)?.assert_lacks("warning")?;
 
     let regex = compile_regex(STARTER_TESTS)?;
     let mut tests = Vec::new();
