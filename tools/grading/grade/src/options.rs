@@ -105,8 +105,8 @@ pub struct Options {
     /// the build.
     #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u64).range(20..))]
     pub deadline: Option<u64>,
-    /// The CPU time that the submission may take to compile. If the deadline comes first, the
-    /// machine was too busy and there is no score.
+    /// The CPU time that the submission may take to compile (Linux only). If the deadline comes
+    /// first, there is no score.
     #[arg(long, value_name = "SECONDS", default_value_t = 120)]
     pub build_limit: u64,
     /// The physical memory that each test may use, in MiB (Linux only).

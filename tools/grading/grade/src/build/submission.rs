@@ -265,8 +265,8 @@ impl Builder<'_> {
 
     /// Runs the cargo `command` within `--build-limit`, and returns cargo's JSON messages.
     ///
-    /// `--build-limit` limits CPU time, which does not depend on the machine's load. On systems
-    /// that do not report CPU time, it limits elapsed time instead.
+    /// `--build-limit` limits CPU time, which does not depend on the machine's load. Elapsed time
+    /// never counts against the submission, even on a system that does not report CPU time.
     ///
     /// # Errors
     /// The outer error means that cargo could not start, or did not finish before `deadline`.
@@ -277,12 +277,7 @@ impl Builder<'_> {
     ) -> Result<Result<String, BuildFailure>> {
         let limit_seconds = self.options.build_limit;
         let build_limit = Duration::from_secs(limit_seconds);
-        let time_left = deadline.saturating_duration_since(Instant::now());
-        let timeout = if cfg!(all(target_os = "linux", not(as_macos))) {
-            time_left
-        } else {
-            build_limit.min(time_left)
-        };
+        let timeout = deadline.saturating_duration_since(Instant::now());
         let shows_progress = self.options.is_started_by_hand();
         let status = run_build(command, timeout, Some(build_limit), shows_progress)?;
         // The compiler evaluated the student's macros and constants, which may have left processes.
@@ -295,15 +290,18 @@ impl Builder<'_> {
             BuildStatus::CpuLimitExceeded => BuildFailure::ExceededTimeLimit(
                 format!("It did not compile within {limit_seconds} s of CPU time.").into(),
             ),
-            BuildStatus::TimedOut { cpu_time: None } if timeout >= build_limit => {
-                BuildFailure::ExceededTimeLimit(
-                    format!("It did not compile within {limit_seconds} s.").into(),
-                )
-            }
-            BuildStatus::TimedOut { cpu_time } => bail!(
+            BuildStatus::TimedOut { cpu_time: None } => bail!(
+                "the build did not finish in {} s. Only on Linux can the grader tell whether the \
+                 submission or a busy machine is the cause. Regrade there, or use a longer \
+                 --deadline.",
+                timeout.as_secs()
+            ),
+            BuildStatus::TimedOut {
+                cpu_time: Some(cpu_time),
+            } => bail!(
                 "the build got only {} s of CPU time in {} s and did not finish. Regrade on a less \
                  busy machine, or use a longer --deadline.",
-                cpu_time.unwrap_or(timeout).as_secs(),
+                cpu_time.as_secs(),
                 timeout.as_secs()
             ),
         };
