@@ -10,6 +10,10 @@
 mod brute_force;
 #[path = "test_test/explanations.rs"]
 mod explanations;
+// These tests need the CPU time of a thread.
+#[cfg(unix)]
+#[path = "test_test/long_histories.rs"]
+mod long_histories;
 #[path = "../examples/history/register.rs"]
 mod register;
 

@@ -1,16 +1,13 @@
-//! Tests of which operation an explanation blames, and of histories that are very long.
+//! Tests of which operation an explanation blames.
 
 use std::collections::HashSet;
 
 use super::*;
 
-/// A time limit for histories that take well under a second, unless their cost is quadratic.
-const LONG_HISTORY_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// Asserts that `history` has one violation, and that only the operation at `wrong` is blamed.
 #[track_caller]
-fn assert_blames(history: &[KvOperation], wrong: usize) {
-    let explanation = explain_operations(&KvModel, history, LONG_HISTORY_TIMEOUT);
+pub fn assert_blames(history: &[KvOperation], wrong: usize) {
+    let explanation = explain_operations(&KvModel, history, GENEROUS_TIMEOUT);
     assert_eq!(explanation.result, CheckResult::Illegal);
     assert_eq!(explanation.violations.len(), 1);
     assert_eq!(explanation.violations[0].refused, [wrong]);
@@ -86,51 +83,6 @@ fn the_only_corrupted_get_is_blamed() {
         let explanation = explain_operations(&KvModel, &history, GENEROUS_TIMEOUT);
         assert_eq!(explanation.violations[0].refused, [wrong], "seed {seed}");
     }
-}
-
-#[test]
-fn a_wrong_get_after_a_long_history_is_blamed() {
-    let mut history = random_kv_history(0, 2, 500_000, 1);
-    let wrong = history.iter().rposition(|op| op.input.op == KvOp::Get);
-    let wrong = wrong.unwrap();
-    history[wrong].output.value.push('?');
-    assert_blames(&history, wrong);
-}
-
-/// Asserts that `history` is linearizable, and that its last operation is blamed if it reads more.
-#[track_caller]
-fn assert_last_get_is_checked(mut history: Vec<KvOperation>) {
-    let result = check_operations_timeout(&KvModel, &history, LONG_HISTORY_TIMEOUT);
-    assert_eq!(result, CheckResult::Ok);
-    let last = history.len() - 1;
-    history[last].output.value.push('?');
-    assert_blames(&history, last);
-}
-
-#[test]
-fn a_get_after_many_appends_is_checked() {
-    for clients in [1, 2] {
-        let mut history = Vec::new();
-        let mut value = String::new();
-        for number in 0..200_000 {
-            let suffix = format!("x {number} y");
-            let call = number / clients * 2;
-            history.push(append("x", &suffix, call, call + 1));
-            value += &suffix;
-        }
-        // Appends that overlap took effect in the opposite order to the one that is tried first.
-        history.reverse();
-        history.push(get("x", &value, 400_000, 400_001));
-        assert_last_get_is_checked(history);
-    }
-}
-
-#[test]
-fn a_get_that_overlaps_many_puts_is_checked() {
-    let numbered_put = |number: i64| put("x", &format!("x {number} y"), 2 * number, 2 * number + 1);
-    let mut history = Vec::from_iter((0..50_000).map(numbered_put));
-    history.push(get("x", "x 49999 y", 0, 100_000));
-    assert_last_get_is_checked(history);
 }
 
 #[test]
