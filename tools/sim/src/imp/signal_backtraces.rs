@@ -72,12 +72,8 @@ impl AddressBuffer {
         }
     }
 
-    /// Returns the frames of the backtrace that was captured last.
-    pub(crate) fn frames(&self) -> Vec<Frame> {
-        symbolize(self.addresses().into_iter())
-    }
-
-    fn addresses(&self) -> Vec<usize> {
+    /// Returns the addresses of the backtrace that was captured last.
+    pub(crate) fn addresses(&self) -> Vec<usize> {
         let addresses = self.0.iter().map(|address| address.load(Ordering::Relaxed));
         addresses.take_while(|address| *address != 0).collect()
     }

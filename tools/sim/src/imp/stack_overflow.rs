@@ -10,10 +10,11 @@
 
 use super::address_space::map_anywhere;
 use super::signal_backtraces::AddressBuffer;
-use crate::options::Frame;
+use crate::os::cpu_time_of_clock;
 use std::ffi::{c_int, c_void};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 static OVERFLOW_CALLBACK: OnceLock<fn()> = OnceLock::new();
 
@@ -27,11 +28,15 @@ static HAS_OVERFLOWED: AtomicBool = AtomicBool::new(false);
 
 static OVERFLOW_BACKTRACE: AddressBuffer = AddressBuffer::new();
 
-/// Makes a thread that overflows its stack call `on_overflow`, and wait ten seconds before it
-/// aborts the process. `on_overflow` runs in a signal handler, so it must not allocate or block.
+/// The clock that measures the CPU time of the thread that reports the overflow.
+static REPORTER_CLOCK: OnceLock<libc::clockid_t> = OnceLock::new();
+
+/// Makes a thread that overflows its stack call `on_overflow`, and then wait. `on_overflow` runs in
+/// a signal handler, so it must not allocate or block.
 ///
 /// Meanwhile, another thread should poll [`stack_overflow_backtrace`] and exit the process. That
 /// thread may get stuck, because the one that overflowed keeps its locks, even those of `malloc`.
+/// So the process aborts if the reporting thread does not run at all for ten seconds.
 pub fn catch_stack_overflows(on_overflow: fn()) {
     let _ = OVERFLOW_CALLBACK.set(on_overflow);
     // SAFETY: an all-zero `sigaction` is valid, and the handler has the right signature.
@@ -73,14 +78,23 @@ unsafe extern "C" fn handle_sigsegv(
     }
 }
 
-/// Returns the backtrace of the thread that overflowed its stack, with the innermost frame first,
-/// or `None` if there has been no overflow.
-pub fn stack_overflow_backtrace() -> Option<Vec<Frame>> {
-    if HAS_OVERFLOWED.load(Ordering::Acquire) {
-        Some(OVERFLOW_BACKTRACE.frames())
-    } else {
-        None
+/// Returns the backtrace of the thread that overflowed its stack, as addresses with the innermost
+/// first, or `None` if there has been no overflow.
+///
+/// The thread that gets the backtrace must exit the process. Any later caller blocks forever.
+pub fn stack_overflow_backtrace() -> Option<Vec<usize>> {
+    if !HAS_OVERFLOWED.load(Ordering::Acquire) {
+        return None;
     }
+    let mut clock = 0;
+    // SAFETY: the calling thread exists, and the pointer is valid for writes.
+    unsafe { libc::pthread_getcpuclockid(libc::pthread_self(), &mut clock) };
+    if REPORTER_CLOCK.set(clock).is_err() {
+        loop {
+            std::thread::sleep(Duration::MAX);
+        }
+    }
+    Some(OVERFLOW_BACKTRACE.addresses())
 }
 
 /// Handles SIGABRT. An abort on the alternate signal stack comes from std's stack overflow handler.
@@ -103,11 +117,21 @@ extern "C" fn handle_sigabrt(_signal: c_int) {
     wait_for_report();
 }
 
-/// Gives another thread ten seconds to report the overflow and exit the process.
+/// Lets another thread report the overflow and exit the process. Returns once that thread has used
+/// no CPU time for ten seconds. On a busy machine, the report itself can take longer than that.
 fn wait_for_report() {
-    for _ in 0..100 {
+    let read_cpu_time = || REPORTER_CLOCK.get().copied().map(cpu_time_of_clock);
+    let mut cpu_time = read_cpu_time();
+    let mut idle_polls = 0;
+    while idle_polls < 100 {
         // SAFETY: without descriptors, the call only waits. Unlike a sleep, it is not simulated.
         unsafe { libc::poll(std::ptr::null_mut(), 0, 100) };
+        let earlier = std::mem::replace(&mut cpu_time, read_cpu_time());
+        idle_polls = if cpu_time == earlier {
+            idle_polls + 1
+        } else {
+            0
+        };
     }
 }
 

@@ -254,12 +254,17 @@ pub fn request_precise_timers() {}
 
 /// Returns the CPU time that this process has used.
 pub fn process_cpu_time() -> Duration {
+    cpu_time_of_clock(libc::CLOCK_PROCESS_CPUTIME_ID)
+}
+
+/// Reads the CPU clock of a process or a thread. A signal handler may call this.
+pub(crate) fn cpu_time_of_clock(clock: libc::clockid_t) -> Duration {
     let mut time = libc::timespec {
         tv_sec: 0,
         tv_nsec: 0,
     };
     // SAFETY: the pointer is valid for writes.
-    unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut time) };
+    unsafe { libc::clock_gettime(clock, &mut time) };
     Duration::new(time.tv_sec.max(0) as u64, time.tv_nsec.max(0) as u32)
 }
 

@@ -103,6 +103,21 @@ fn a_simulation_has_few_kernel_threads() {
     }
 }
 
+#[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
+fn slow_report_of_a_stack_overflow_is_not_cut_off() {
+    capture_output(&mut sample_command(&["report-overflow", "1"]))
+        .assert_passed_with(&["the report is complete"]);
+}
+
+#[test]
+#[cfg_attr(any(as_macos, not(target_env = "gnu")), ignore = "needs simulation")]
+fn stuck_report_of_a_stack_overflow_aborts_the_process() {
+    let output = capture_output(&mut sample_command(&["report-overflow", "15"]));
+    assert_eq!(output.exit_code, None, "{}", output.text);
+    assert!(output.text.contains("has overflowed its stack"));
+}
+
 /// Simulates one sample test under a limit such as `-v 1000`, for the shell's `ulimit`.
 fn simulate_with_limit(limit: &str, test: &str, env: &EnvVars<'_>) -> RunOutput {
     let mut command = support::isolated_command("bash");

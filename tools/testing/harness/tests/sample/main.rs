@@ -59,7 +59,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 100] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 101] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -88,7 +88,7 @@ const SAMPLE_TESTS: [harness::Test; 100] = sample_tests! {
     recurses_deeply_outside_a_client reserves_much_memory uses_much_memory
     recurses_deeply overflows_while_recording overflows_after_its_pass exits_after_its_pass
     deadlocks_after_its_pass exits_in_its_second_phase panics_in_its_second_phase
-    has_a_leftover_in_its_second_phase overflows_on_many_threads
+    has_a_leftover_in_its_second_phase overflows_on_many_threads fails_after_an_overflow
 };
 
 fn main() -> ExitCode {
@@ -101,6 +101,11 @@ fn main() -> ExitCode {
     {
         print_brief_and_full_failures(test);
         return ExitCode::SUCCESS;
+    }
+    if let [_, command, pause_seconds] = &Vec::from_iter(std::env::args())[..]
+        && command == "report-overflow"
+    {
+        report_overflow(pause_seconds.parse().expect("it is a number"));
     }
     let limit = std::env::var(TIME_LIMIT_ENV_VAR)
         .ok()

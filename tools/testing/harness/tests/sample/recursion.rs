@@ -50,6 +50,33 @@ pub fn overflows_on_many_threads() {
     std::thread::sleep(std::time::Duration::from_secs(60));
 }
 
+/// Fails as a result of an overflow. Backtraces are blocked until then, so the report of the
+/// overflow is as slow as on an overloaded machine.
+pub fn fails_after_an_overflow() {
+    backtrace::trace(|_| {
+        std::thread::spawn(|| recurse(u64::MAX));
+        std::thread::sleep(std::time::Duration::from_secs(5));
+        false
+    });
+    harness::fail("the thread did not answer");
+}
+
 pub fn overflows_while_recording() {
     record::with_rpcs(|_, _| record::with_cluster_events(|_| recurse(u64::MAX)));
+}
+
+/// Stands in for the harness when it reports a stack overflow. It pauses twelve times, like a
+/// thread that has to wait for a core or a lock.
+pub fn report_overflow(pause_seconds: u64) -> ! {
+    sim::catch_stack_overflows(|| ());
+    std::thread::spawn(|| recurse(u64::MAX));
+    while sim::stack_overflow_backtrace().is_none() {
+        std::thread::yield_now();
+    }
+    for _ in 0..12 {
+        std::thread::sleep(std::time::Duration::from_secs(pause_seconds));
+    }
+    println!("the report is complete");
+    // An ordinary exit would wait for a lock of std's that the other thread holds.
+    sim::os::exit_at_once(0)
 }
