@@ -226,6 +226,12 @@ fn leaves_threads_at_work() {
         || *SHARED_LOCK.lock() += 1,
         || drop(std::backtrace::Backtrace::force_capture().to_string()),
     ];
+    // Each backtrace library needs about a second to load the debug information. Load it now,
+    // because after the pass, all threads together have only five seconds of CPU time.
+    sim::unsimulated(|| drop(backtrace::Backtrace::new()));
+    for work in workloads {
+        work();
+    }
     for work in workloads {
         for _ in 0..2 {
             std::thread::spawn(move || {
