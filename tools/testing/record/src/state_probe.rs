@@ -1,6 +1,7 @@
 //! Polls the servers for their terms and roles.
 
 use crate::clock::{elapsed, unique_timestamp};
+use crate::cluster_events::ClusterEvents;
 use crate::recording::{lock, with_cluster_events};
 use line_formats::ServerState;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -36,7 +37,7 @@ pub fn probe_servers() {
         return;
     };
     let mut answer = None;
-    while let Some(server) = advance_to_next_server(answer) {
+    while let Some(server) = with_cluster_events(|events| advance_to_next_server(events, answer)) {
         let result = catch_unwind(AssertUnwindSafe(|| probe(server)));
         answer = result
             .ok()
@@ -47,24 +48,27 @@ pub fn probe_servers() {
 
 /// Records the answer to the probe in progress, if there is one, and returns the next server to
 /// probe. Returns `None` after the last server.
-fn advance_to_next_server(answer: Option<ServerState>) -> Option<usize> {
-    with_cluster_events(|events| {
-        let now = unique_timestamp();
-        let mut next = 0;
-        if let Some((server, asked_at)) = events.pending_probe.take() {
-            if let Some(state) = answer {
-                events.record_state(asked_at, now, server, state);
-                let state = Observation::State(Some((state.term, state.is_leader)));
-                events.table.record(server, now, state);
-            }
-            next = server + 1;
+fn advance_to_next_server(
+    events: &mut ClusterEvents,
+    answer: Option<ServerState>,
+) -> Option<usize> {
+    let mut next = 0;
+    if let Some((server, asked_at)) = events.pending_probe.take() {
+        if let Some(state) = answer {
+            let now = unique_timestamp();
+            events.record_state(asked_at, now, server, state);
+            let state = Observation::State(Some((state.term, state.is_leader)));
+            events.table.record(server, now, state);
         }
-        if next >= events.count {
-            return None;
-        }
-        events.pending_probe = Some((next, now));
-        Some(next)
-    })
+        next = server + 1;
+    }
+    if next >= events.count {
+        return None;
+    }
+    // The call gets a later timestamp than the answer above. If the call hangs, the analysis
+    // assumes that nothing was polled from that time on.
+    events.pending_probe = Some((next, unique_timestamp()));
+    Some(next)
 }
 
 /// Returns the term and role that `server` last reported since it was started.
@@ -94,4 +98,25 @@ pub fn server_table(asks_servers: bool) -> ServerTable {
         table.ask_for_states(probe);
     }
     table
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn answer_of_one_server_precedes_the_call_of_the_next() {
+        let mut events = ClusterEvents::default();
+        events.count = 2;
+        let answer = ServerState {
+            term: 1,
+            is_leader: true,
+        };
+        assert_eq!(advance_to_next_server(&mut events, None), Some(0));
+        assert_eq!(advance_to_next_server(&mut events, Some(answer)), Some(1));
+
+        let answered_at = events.states.iter().next().unwrap().at;
+        let (_, next_asked_at) = events.pending_probe.unwrap();
+        assert!(answered_at < next_asked_at);
+    }
 }

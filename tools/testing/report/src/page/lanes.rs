@@ -8,7 +8,7 @@ use crate::explain::client_requests;
 use crate::report_input::ReportInput;
 use line_formats::{LogLine, LogSource};
 use record::{CommandStage, Focus, NetworkFaults, OpKind};
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -61,11 +61,14 @@ impl LaneKey {
     }
 }
 
-/// An event or a period on a lane. All times are microseconds since the test began.
+/// An event or a period on a lane. The script gets all times in microseconds since the test
+/// began.
 #[derive(Serialize)]
 struct Item {
-    #[serde(rename = "t")]
-    start: u64,
+    /// When the item begins. The time stays exact until it is serialized, because a server's status
+    /// can change twice within a microsecond.
+    #[serde(rename = "t", serialize_with = "serialize_micros")]
+    start: Duration,
     /// `None` if the item is an instant.
     #[serde(skip_serializing_if = "Option::is_none")]
     end: Option<u64>,
@@ -158,7 +161,7 @@ enum ItemKind {
 impl Item {
     fn new(at: Duration, description: impl Into<String>, kind: ItemKind) -> Item {
         Item {
-            start: to_micros(at),
+            start: at,
             end: None,
             until: None,
             description: description.into(),
@@ -176,6 +179,10 @@ impl Item {
 
 pub(super) fn to_micros(time: Duration) -> u64 {
     time.as_micros() as u64
+}
+
+fn serialize_micros<S: Serializer>(time: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_u64(to_micros(*time))
 }
 
 pub(super) fn server_lane_name(server: usize) -> String {
@@ -237,7 +244,7 @@ pub(super) fn build_lanes<'a>(
 
     let mut sorted_lanes = Vec::new();
     for (LaneKey { kind, name, .. }, mut items) in lanes {
-        items.sort_by_key(|item| item.start);
+        items.sort_by_key(|item| to_micros(item.start));
         sorted_lanes.push(Lane { kind, name, items });
     }
     sorted_lanes
@@ -381,7 +388,7 @@ fn server_status_items(analysis: &Analysis<'_>, server: usize) -> Vec<Item> {
         );
         if !(is_unresponsive && is_inferred) {
             item.until = Some(next_change);
-            next_change = item.start;
+            next_change = to_micros(item.start);
         }
     }
     items
@@ -443,6 +450,46 @@ fn extend_each_to_next(items: &mut [Item], test_end: Duration) {
     let mut next_start = to_micros(test_end);
     for item in items.iter_mut().rev() {
         item.end = Some(next_start);
-        next_start = item.start;
+        next_start = to_micros(item.start);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::analysis::recording::Recording;
+    use crate::analysis::test_fixtures::recording_from_script;
+
+    /// A nanosecond after server 0 is seen as the leader in [`recording_with_a_leader`].
+    const JUST_AFTER_THE_POLL: Duration = Duration::from_nanos(10_000_001);
+
+    fn recording_with_a_leader() -> Recording {
+        recording_from_script("10 state 0 1 leader; 2000 test fails")
+    }
+
+    /// Returns the description of the band that is drawn for server 0 when the test ends.
+    fn last_band(recording: &Recording) -> String {
+        let items = server_status_items(&Analysis::new(recording), 0);
+        let end = Some(to_micros(recording.end));
+        let band = items.into_iter().find(|item| item.until == end);
+        band.unwrap().description
+    }
+
+    #[test]
+    fn crash_within_a_microsecond_of_a_poll_ends_the_role() {
+        let mut recording = recording_with_a_leader();
+        let servers = &mut recording.servers;
+        servers.record_lifecycle(JUST_AFTER_THE_POLL, 0, false);
+        assert_eq!(last_band(&recording), "crashes");
+    }
+
+    #[test]
+    fn hang_within_a_microsecond_of_a_poll_ends_the_role() {
+        let mut recording = recording_with_a_leader();
+        recording.unresponsive = Some((1, JUST_AFTER_THE_POLL));
+        assert_eq!(
+            last_band(&recording),
+            "is no longer polled, because server 1 does not answer"
+        );
     }
 }
