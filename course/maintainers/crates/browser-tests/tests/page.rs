@@ -54,8 +54,11 @@ const SIMULATED: &[(&str, &str)] = if harness::CAN_SIMULATE {
 /// Runs a sample test that fails, and returns the HTML of its report.
 #[track_caller]
 fn run_sample_and_read_report(sample: &str, environment: &[(&str, &str)]) -> String {
+    // Several tests run the same sample at once, and would overwrite each other's report.
+    let target_folder = tempfile::tempdir().unwrap();
     let output = Command::new(env!("CARGO_BIN_EXE_page-samples"))
         .args(["--exact", sample])
+        .env("CARGO_TARGET_DIR", target_folder.path())
         .env_remove("RUST_BACKTRACE")
         .envs(environment.iter().copied())
         .output()
