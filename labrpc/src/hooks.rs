@@ -6,7 +6,7 @@ use labgob::TypedBytes;
 use std::any::Any;
 use std::panic::Location;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Watches or disturbs every network and every task in this process. The defaults change nothing.
 ///
@@ -22,6 +22,15 @@ pub trait Hooks: Sync {
 
     /// Called when the RPC with the ID `rpc` reaches a new stage.
     fn on_step(&self, _rpc: u64, _step: Step<'_>) {}
+
+    /// Returns whether to call [`Hooks::on_delay`], which takes extra readings of the clock.
+    fn measures_delays(&self) -> bool {
+        false
+    }
+
+    /// Called when a message or a task reaches its thread, `delay` after it was due. That is the
+    /// time for which the thread waited for the operating system to run it.
+    fn on_delay(&self, _delay: Duration) {}
 
     /// Called before a call through the endpoint `end` encodes its arguments.
     fn before_call(&self, _end: &str, _attachment: Option<&Attachment>) {}
@@ -74,6 +83,28 @@ pub fn install(hooks: &'static dyn Hooks) {
 #[inline(never)]
 pub(crate) fn hooks() -> &'static dyn Hooks {
     HOOKS.get().copied().unwrap_or(&())
+}
+
+/// The time at which a thread should wake up. It is `None` unless the hooks measure delays.
+pub(crate) struct DueTime(Option<Instant>);
+
+impl DueTime {
+    pub(crate) fn at(time: Instant) -> DueTime {
+        DueTime(hooks().measures_delays().then_some(time))
+    }
+
+    #[inline(never)]
+    pub(crate) fn now() -> DueTime {
+        DueTime(hooks().measures_delays().then(Instant::now))
+    }
+
+    /// Tells the hooks how long after this time the calling thread woke up.
+    #[inline(never)]
+    pub(crate) fn report_delay(self) {
+        if let Some(time) = self.0 {
+            hooks().on_delay(time.elapsed());
+        }
+    }
 }
 
 /// What the hooks remember about one network. See [`Network::attach`](crate::Network::attach).

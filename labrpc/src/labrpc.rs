@@ -5,7 +5,7 @@
 mod additions;
 
 use crate::faults::{Fate, Faults, Latency};
-use crate::hooks::{Attachment, Body, Rpc, hooks};
+use crate::hooks::{Attachment, Body, DueTime, Rpc, hooks};
 use crate::observed::{Describers, Failure, Request, Step};
 use crate::retirement::{Retirement, Throttle};
 use crate::runtime::oneshot::Oneshot;
@@ -111,11 +111,13 @@ impl ClientEnd {
                 let sender = result.clone();
                 let reply_ch = Box::new(move |reply, thread: EndingThread| {
                     thread.release();
-                    sender.send(reply);
+                    sender.send((reply, DueTime::now()));
                 });
                 let args = self.encode_args(svc_meth, args);
                 process_req(end.clone(), svc_meth, args, caller, reply_ch);
-                result.recv()
+                let (reply, due) = result.recv();
+                due.report_delay();
+                reply
             }
             Route::Remote(transport) => {
                 let args = self.encode_args(svc_meth, args).into_bytes();

@@ -304,7 +304,7 @@ pub fn append_and_get_until_done(id: usize, client: &mut Client, done: &AtomicBo
             count += 1;
         } else {
             let got = client.get(&key);
-            assert!(got == expected, "{}", describe_wrong_value(id, &got, count));
+            harness::assert_correct!(got == expected, "{}", describe_wrong_value(id, &got, count));
         }
     }
     count

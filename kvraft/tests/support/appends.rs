@@ -19,7 +19,7 @@ pub fn nth(client: usize, seq: usize) -> String {
 #[track_caller]
 pub fn check_appends(value: &str, counts: &[usize]) {
     if let Some(fault) = fault(value, counts) {
-        panic!("{fault}");
+        harness::WrongResult(fault).raise();
     }
 }
 

@@ -1,6 +1,7 @@
 //! A network's timer, which runs delayed events, and polls long-running operations to see whether
 //! they should be aborted.
 
+use crate::hooks::DueTime;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -122,7 +123,10 @@ impl<P: Operation> Timer<P> {
         let next_poll = queue.polls.front().map(|(due, _)| *due);
         queue.asleep_until = next_event.into_iter().chain(next_poll).min();
         match queue.asleep_until {
-            Some(deadline) => _ = self.wakeup.wait_until(queue, deadline),
+            Some(deadline) => {
+                self.wakeup.wait_until(queue, deadline);
+                DueTime::at(deadline).report_delay();
+            }
             None => self.wakeup.wait(queue),
         }
         // New work is never due in the past, so this suppresses notifications while the thread is

@@ -68,10 +68,11 @@ impl AppliedLogs {
         };
         let cmd: Command = decoded.unwrap_or_else(|e| {
             record::focus_on_server(server);
-            panic!(
+            harness::WrongResult(format!(
                 "apply error: server {server} applied an unknown command at index {index}\n  \
                  the bytes are not those of any command that was passed to `start`: {e}"
-            )
+            ))
+            .raise()
         });
         log::trace!("server {server}: applies {cmd} at index {index}");
         record::command_applied(server, index, cmd);
@@ -79,12 +80,13 @@ impl AppliedLogs {
         for (other, log) in applied.iter().enumerate() {
             if let Some(old) = log.get(&index).filter(|old| **old != cmd) {
                 record::set_violated_property(STATE_MACHINE_SAFETY_CITATION);
-                panic!(
+                harness::WrongResult(format!(
                     "apply error: commit index={index} server={server} {cmd} != \
                      server={other} {old}\n  \
                      server {server} applied command {cmd} at index {index}\n  \
                      server {other} had applied command {old} at that index"
-                );
+                ))
+                .raise();
             }
         }
         applied[server].insert(index, cmd);
@@ -101,7 +103,10 @@ impl AppliedLogs {
                 record::set_violated_property(APPLY_IN_ORDER_CITATION);
             }
             let gap = describe_skipped_indexes(&missing, is_blank);
-            panic!("apply error: server {server} apply out of order {index}\n  {gap}");
+            harness::WrongResult(format!(
+                "apply error: server {server} apply out of order {index}\n  {gap}"
+            ))
+            .raise();
         }
     }
 }

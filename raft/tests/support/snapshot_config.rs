@@ -2,7 +2,7 @@
 
 use super::applied_logs::AppliedLogs;
 use super::servers::Rafts;
-use super::servers::snapshot_service::{ServiceObserver, SnapshotServices};
+use super::servers::snapshot_service::{ServiceObserver, SnapshotServices, fail_with_wrong_result};
 use crate::config::{Command, Config, start_servers};
 use cluster::{Cluster, CrashPoint, Incarnation};
 use harness::record;
@@ -94,7 +94,7 @@ impl SnapshotLogs {
         record::command_applied(server, index, cmd);
         if !self.started.lock().contains(&cmd) {
             record::focus_on_index(server, index);
-            harness::fail(&format!(
+            fail_with_wrong_result(&format!(
                 "Validity: server {server} applied an unknown command at index {index}\n  \
                  the test never passed command {cmd} to `start`"
             ));

@@ -118,7 +118,7 @@ impl SnapshotService {
         let index = msg.command_index;
         let command: i64 = labgob::decode(&msg.command).unwrap_or_else(|e| {
             record::focus_on_index(server, index);
-            harness::fail(&format!(
+            fail_with_wrong_result(&format!(
                 "Validity: server {server} applied an undecodable command at index {index}\n  {e}"
             ))
         });
@@ -151,5 +151,13 @@ impl SnapshotService {
 
 fn fail(violation: &Violation) -> ! {
     record::focus_on_index(violation.server, violation.index);
-    harness::fail(&violation.message)
+    fail_with_wrong_result(&violation.message)
+}
+
+/// Fails the test without a backtrace, which would show only the test's own service.
+pub fn fail_with_wrong_result(message: &str) -> ! {
+    harness::fail_with(harness::Failure {
+        kind: harness::FailureKind::WrongResult,
+        ..harness::Failure::from_message(message)
+    })
 }

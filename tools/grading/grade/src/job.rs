@@ -5,10 +5,13 @@
 //! exits, so only one result is ever printed.
 
 mod execute;
+mod feedback;
+mod real_time;
+mod side_by_side;
+mod simulation;
 
 use crate::build::{Builder, SubmissionBinaries};
 use crate::console::{ensure_output_was_written, print_error, print_line, print_text};
-use crate::cpu_contention::ContentionMonitor;
 use crate::hidden_tests::is_hidden_test;
 use crate::hunt_stage;
 use crate::options::{HUNT_STAGE, Options};
@@ -174,7 +177,7 @@ impl GradingJob {
     ///
     /// # Errors
     /// An error means that the grader failed. Problems with the submission are results, not errors.
-    fn run_all_stages(&self, path: &Path) -> Result<()> {
+    fn run_all_stages(self: &Arc<GradingJob>, path: &Path) -> Result<()> {
         let release = self.options.release();
         print_line(&format!("grading with release {release} of the lab"));
         if self.options.is_started_by_hand() {
@@ -185,7 +188,6 @@ impl GradingJob {
         let Some(solution) = self.read_and_check_submission(path)? else {
             return Ok(());
         };
-        let job_monitor = ContentionMonitor::start();
         let binaries = match self.build_solution(&solution)? {
             Ok(binaries) => binaries,
             Err(reason) => {
@@ -205,7 +207,7 @@ impl GradingJob {
             print_line(&format!("warning: {warning}"));
         }
 
-        self.run_tests(&binaries, &job_monitor)?;
+        self.run_tests(&binaries)?;
         if self.cannot_give_score() {
             return Ok(());
         }
@@ -246,6 +248,7 @@ impl GradingJob {
             work_dir: &self.work_dir,
             binary,
             user: self.test_user,
+            shared_limits: None,
         }
     }
 

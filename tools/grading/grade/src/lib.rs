@@ -13,16 +13,13 @@
 mod build;
 mod cli;
 mod console;
-mod cpu_contention;
 mod hidden_check;
 mod hidden_source;
 mod hidden_tests;
 mod hunt_stage;
 mod job;
 mod machine_failure;
-mod memory_pressure;
 mod options;
-mod pause_monitor;
 mod plan;
 mod procfs;
 mod reached_limit;

@@ -116,6 +116,10 @@ pub struct Options {
     /// already has. A lower system limit (ulimit -u) still applies.
     #[arg(long, value_name = "N", default_value_t = AMPLE_THREAD_LIMIT)]
     pub processes: u64,
+    /// How many tests to run side by side in real time. With 1, each test runs alone. Default: as
+    /// many as the cores, the memory and the limit on threads allow.
+    #[arg(long, value_name = "N", value_parser = value_parser!(u8).range(1..))]
+    pub(crate) tests_at_once: Option<u8>,
     /// Grade even if this machine has no sandbox. A submission can then change your files.
     #[arg(long)]
     pub no_sandbox: bool,
@@ -153,7 +157,7 @@ pub struct Options {
     /// With --extra, include the extra tests that docs/tests.md marks with a dagger.
     #[arg(long, requires = "extra")]
     all_extra: bool,
-    /// The maximum number of runs of each test. If the grader has to simulate, each is one seed.
+    /// The maximum number of runs of each test.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = value_parser!(u8).range(1..))]
     pub runs: u8,
     /// How many of its runs a test must pass. Default: all of them.

@@ -4,10 +4,11 @@
 //! must pass (`--must-pass`). *Confirming* runs then simulate a passed test with further seeds
 //! (`--seeds`), and none of those may fail.
 //!
-//! A run can also be inconclusive, and a problem of the machine must never cost points. A test
-//! therefore gets up to three runs, in this order:
+//! A wrong result fails a run at once. Any other failure can be inconclusive, because a problem of
+//! the machine must never cost points. Runs in real time start side by side, and an inconclusive
+//! one is planned again. Alone, a test gets up to three runs, in this order:
 //!
-//! 1. A run in real time. It is inconclusive if time was short, or if it failed on a busy machine.
+//! 1. A run in real time. It is inconclusive if time was short, or if the machine made it late.
 //! 2. A simulation that *stands in* for that run. Only a pass counts.
 //! 3. A last run in real time. If all three runs failed, so has the test, even on a busy machine.
 //!    If this run is inconclusive in any other way, the test stays *open*, without a result.
@@ -38,7 +39,11 @@ pub struct PlannedRun {
     pub seeds: u32,
     /// The first seed to simulate. The other seeds follow it consecutively.
     pub first_seed: u64,
+    /// The number of further seeds to simulate, in which only a wrong result counts.
+    pub extra_seeds: u32,
     pub purpose: RunPurpose,
+    /// Whether the run must not overlap those of other tests.
+    pub is_alone: bool,
 }
 
 impl PlannedRun {
@@ -54,11 +59,15 @@ impl PlannedRun {
         )
     }
 
-    /// Changes a run from real time to simulation. It gets one seed, because more would be stricter
-    /// than the instructor's policy.
+    /// Changes a run from real time to simulation. It must pass only one seed, because more would
+    /// be stricter than the instructor's policy. But if no run in real time can follow, it looks
+    /// for a wrong result with as many seeds as on a busy machine.
     pub fn switch_to_simulation(&mut self, purpose: RunPurpose) {
         if self.is_real_time() {
             self.seeds = 1;
+            if purpose == RunPurpose::Deciding {
+                self.extra_seeds = recheck_seed_count(self.test) - 1;
+            }
             self.purpose = purpose;
         }
     }
@@ -111,8 +120,8 @@ impl RunResult {
 /// Why a run showed neither that the submission is correct nor that it is wrong.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Inconclusive {
-    /// The test failed, but the machine may be to blame. `cause` is a phrase such as "other
-    /// programs used 40% of the CPU".
+    /// The test failed, but the machine may be to blame. `cause` completes "it failed while
+    /// ...".
     PossibleMachineFailure {
         failure: Reason,
         cause: String,
@@ -134,7 +143,7 @@ pub enum Inconclusive {
 /// The kind of cause of an [`Inconclusive::PossibleMachineFailure`].
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Obstacle {
-    /// The only cause is the instructor's limit on memory or cores, or an ample one on threads.
+    /// The only cause is the instructor's limit on memory, or an ample one on threads.
     PolicyLimit,
     /// The only cause is a limit on threads that is too low for some correct solutions.
     LowThreadLimit,
@@ -178,12 +187,11 @@ impl Inconclusive {
             Inconclusive::SimulatorLimit {
                 line: Some(line), ..
             } => Some(format!(
-                "If the code at {line} loops without blocking or sleeping, fix it and submit again."
+                "Check whether the code at {line} loops without blocking or sleeping."
             )),
-            _ if self.is_caused_by_crashed_servers() => Some(
-                "Crashed servers kept running. Make each loop end after `kill`, and submit again."
-                    .to_string(),
-            ),
+            _ if self.is_caused_by_crashed_servers() => {
+                Some("Crashed servers kept running. Each loop should end after `kill`.".to_string())
+            }
             _ => None,
         }
     }
@@ -282,7 +290,9 @@ pub fn plan_runs(options: &Options, tests: &[(&'static GradedTest, f64)]) -> Vec
         attempt: attempt.into(),
         seeds,
         first_seed: options.first_seed.wrapping_add(attempt.into()),
+        extra_seeds: 0,
         purpose,
+        is_alone: false,
     };
 
     let mut plan = Vec::new();
@@ -331,6 +341,7 @@ pub fn next_action(run: &PlannedRun, result: RunResult) -> NextAction {
     let rerun = |seeds, purpose| {
         NextAction::Rerun(PlannedRun {
             seeds,
+            extra_seeds: 0,
             purpose,
             ..*run
         })
@@ -468,7 +479,9 @@ pub fn sample_run(attempt: usize) -> PlannedRun {
         attempt,
         seeds: 0,
         first_seed: 7,
+        extra_seeds: 0,
         purpose: RunPurpose::Deciding,
+        is_alone: false,
     }
 }
 
@@ -686,8 +699,10 @@ mod tests {
         for run in &mut plan {
             run.switch_to_simulation(RunPurpose::Deciding);
         }
-        let seeds = Vec::from_iter(plan.iter().map(|run| (run.first_seed, run.seeds)));
-        assert_eq!(seeds, [(5, 1), (6, 1), (7, 1)]);
+        let seeds = plan
+            .iter()
+            .map(|run| (run.first_seed, run.seeds, run.extra_seeds));
+        assert_eq!(Vec::from_iter(seeds), [(5, 1, 9), (6, 1, 9), (7, 1, 9)]);
     }
 
     #[test]

@@ -4,16 +4,46 @@ use procfs_core::process::Stat;
 use procfs_core::{FromRead, LoadAverage};
 use rustix::process::{Resource, getrlimit};
 use sandbox::reaper::all_processes;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Reads the entry for this process. Returns `None` on systems without `/proc`.
-pub fn current_process() -> Option<Stat> {
+fn current_process() -> Option<Stat> {
     Stat::from_file("/proc/self/stat").ok()
 }
 
 /// Returns the CPU time of a process and of the children that it has waited for, in clock ticks.
-pub fn cpu_ticks(process: &Stat) -> u64 {
+fn cpu_ticks(process: &Stat) -> u64 {
     (process.utime + process.stime).saturating_add_signed(process.cutime + process.cstime)
+}
+
+/// Measures how much of the CPU this process and its children get. It judges a test whose process
+/// was killed before it could report whether it was late.
+pub struct CpuMeter {
+    started: Instant,
+    ticks_at_start: Option<u64>,
+}
+
+impl CpuMeter {
+    pub fn start() -> CpuMeter {
+        CpuMeter {
+            started: Instant::now(),
+            ticks_at_start: current_process().as_ref().map(cpu_ticks),
+        }
+    }
+
+    /// Returns whether they have had less than half of these `cores` since the start. Only children
+    /// that have been waited for count. Returns false on systems without `/proc`.
+    pub fn had_less_than_half_of(&self, cores: usize) -> bool {
+        let Some((start, process)) = self.ticks_at_start.zip(current_process()) else {
+            return false;
+        };
+        let cpu_time = ticks_to_duration(cpu_ticks(&process) - start);
+        cpu_time < self.started.elapsed().mul_f64(cores as f64 / 2.0)
+    }
+}
+
+fn ticks_to_duration(ticks: u64) -> Duration {
+    Duration::from_millis(ticks * 1000 / rustix::param::clock_ticks_per_second())
 }
 
 /// Returns the total CPU time of a process group, including children that its members have waited
@@ -25,8 +55,7 @@ pub fn group_cpu_time(process_group: i32) -> Option<Duration> {
         .filter(|process| process.pgrp == process_group)
         .map(|process| cpu_ticks(&process))
         .sum();
-    let millis = ticks * 1000 / rustix::param::clock_ticks_per_second();
-    Some(Duration::from_millis(millis))
+    Some(ticks_to_duration(ticks))
 }
 
 /// Returns the limit on processes and threads, which is the lower of `ulimit -u` and the cgroup's

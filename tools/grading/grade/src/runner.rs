@@ -7,11 +7,12 @@ use crate::options::{Clock, Options};
 use crate::procfs;
 use crate::results::{PassedRun, REVIEW_MARKER, Reason};
 use crate::sanitize::OutputBuffer;
+use crate::time_budget;
 use crate::work_dir::WorkDir;
 use anyhow::{Context, Result, bail};
 use harness::{
-    FinishedTest, GradingOptions, LeakPolicy, PassedLine, SimulatedRun, TestFailure, TestPass,
-    TestRun, TrustLevel,
+    FailureKind, FinishedTest, GradingOptions, LeakPolicy, PassedLine, SimulatedRun, TestFailure,
+    TestPass, TestRun, TrustLevel,
 };
 use hunt::{FinishedTrial, Trial};
 use lab::{Lab, LabPart};
@@ -37,6 +38,11 @@ pub struct TestOutput {
 }
 
 impl TestOutput {
+    /// Returns whether the test reported a failure of this `kind`.
+    pub fn has_failure(&self, kind: FailureKind) -> bool {
+        self.test.failure().is_some_and(|one| one.kind == kind)
+    }
+
     /// Returns the exit status if the process crashed before it had reported a result.
     fn crash_status(&self) -> Option<ExitStatus> {
         match self.test.result {
@@ -54,6 +60,17 @@ pub struct TestRunner<'a> {
     pub binary: &'a Path,
     /// The user to run tests as, or `None` for the grader's own user.
     pub user: Option<u32>,
+    /// What the tests share if they run side by side, or `None` if each runs alone.
+    pub shared_limits: Option<SharedLimits>,
+}
+
+/// The limits on tests that run side by side, besides those on each test.
+#[derive(Clone, Copy)]
+pub struct SharedLimits {
+    pub memory_mib: u64,
+    /// The user's threads before the first test started. All tests share the further ones that
+    /// `--processes` allows, because Linux counts threads by user.
+    pub existing_threads: u64,
 }
 
 impl TestRunner<'_> {
@@ -93,9 +110,8 @@ impl TestRunner<'_> {
                 seed,
                 ..SimulatedRun::default()
             });
-            let leak_policy = LeakPolicy::for_test(function, false);
             let finished = with_elapsed_time(|| {
-                self.run_sandboxed(function, timeout, simulation, leak_policy)
+                self.run_sandboxed(function, timeout, simulation, LeakPolicy::Warn)
             });
             reaper::kill_descendants();
             finished
@@ -113,6 +129,15 @@ impl TestRunner<'_> {
             );
         }
         Ok(finished)
+    }
+
+    /// Runs the test `function` once in real time. Several threads may call this at once, so it is
+    /// up to the caller to kill leftover processes.
+    ///
+    /// # Errors
+    /// Fails if the process could not be started.
+    pub fn run_beside_others(&self, function: &str, timeout: Duration) -> Result<TestOutput> {
+        self.run_sandboxed(function, timeout, None, LeakPolicy::Warn)
     }
 
     /// Measures the submission's efficiency, and returns one sentence for each metric that is far
@@ -174,7 +199,7 @@ impl TestRunner<'_> {
         Ok(FinishedTrial::from_test(test, output.as_bytes()))
     }
 
-    fn uid_that_runs_tests(&self) -> u32 {
+    pub fn uid_that_runs_tests(&self) -> u32 {
         self.user.unwrap_or_else(|| getuid().as_raw())
     }
 
@@ -196,7 +221,10 @@ impl TestRunner<'_> {
         simulation: Option<SimulatedRun>,
         leak_policy: LeakPolicy,
     ) -> Result<TestOutput> {
-        let existing_threads = harness::user_thread_count(self.uid_that_runs_tests());
+        let existing_threads = match self.shared_limits {
+            Some(limits) => limits.existing_threads,
+            None => harness::user_thread_count(self.uid_that_runs_tests()),
+        };
         let scratch_dir = self
             .create_scratch_dir()
             .context("cannot create a scratch folder for the test")?;
@@ -227,6 +255,8 @@ impl TestRunner<'_> {
                 requires_failover: self.options.require_failover,
                 is_minimal: self.options.is_minimal(),
                 memory_limit_mib: self.options.memory,
+                memory_budget_mib: self.shared_limits.map(|limits| limits.memory_mib),
+                time_limit: time_budget::time_limit_within(timeout),
             }),
         };
         let mut buffer = OutputBuffer::default();

@@ -31,6 +31,9 @@ const LONG_TEST_SEED_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long the grader waits beyond a test's own time limit, so the test can report why it hangs.
 const HANG_REPORT_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
+/// How much of a run's time is kept for that report, if the run cannot have the test's whole limit.
+const MIN_HANG_REPORT_TIME: Duration = Duration::from_secs(3);
+
 /// The time that the build is assumed to take, when the grader checks whether the requested seeds
 /// and hunt fit in the deadline.
 const TIME_RESERVED_FOR_BUILD: Duration = Duration::from_secs(60);
@@ -39,6 +42,11 @@ const TIME_RESERVED_FOR_BUILD: Duration = Duration::from_secs(60);
 /// is left.
 pub fn max_run_time(test: &GradedTest) -> Duration {
     test.limit + HANG_REPORT_GRACE_PERIOD
+}
+
+/// Returns when a test in real time must fail, so that it can explain why before its `timeout`.
+pub fn time_limit_within(timeout: Duration) -> Duration {
+    timeout.saturating_sub(MIN_HANG_REPORT_TIME)
 }
 
 /// Returns how much of `time_left` the next run may use.

@@ -37,7 +37,9 @@ mod temp_dir;
 mod test_binary;
 mod test_result;
 
+pub use job_limit::measure_capacity;
 pub use launcher::Launcher;
+pub use ordered_jobs::start_jobs;
 pub use ordered_runner::OrderedRunner;
 pub use outcome::{FailureSummary, PrintedFailure, TestOutcome, TestWarning};
 pub use run_options::RunOptions;

@@ -38,13 +38,11 @@ fn test_threads_option_overrides_the_variable() {
 }
 
 #[test]
-fn wait_shows_progress_and_only_one_failure_mentions_the_load() {
+fn wait_shows_progress() {
     let env = [("LAB_JOBS", "2"), ("SAMPLE_LIMIT", "13")];
     let tests = ["is_stuck_for_a_while", "hangs"];
     let output = run(&SampleBinaryCopy::create(), &tests, &env);
     output.assert_failed_with(&[" s: 0 finished, 2 running]", "2 failed"]);
-    let notes = output.text.matches("while other tests were running");
-    assert_eq!(notes.count(), 1, "{}", output.text);
 }
 
 #[test]
@@ -62,16 +60,19 @@ fn long_output_is_shortened_only_beside_other_tests() {
 }
 
 #[test]
-fn failure_beside_another_test_prints_the_command_that_runs_it_alone() {
+fn late_failure_beside_another_test_prints_the_command_that_runs_it_alone() {
     let binary = SampleBinaryCopy::create();
-    let note = "note: hangs failed while other tests were running.";
     for jobs in ["2", ""] {
-        let env = [("LAB_JOBS", jobs), ("SAMPLE_LIMIT", "3")];
-        let output = run(&binary, &["hangs", "dies_not"], &env);
+        let output = run(
+            &binary,
+            &["fails_after_a_pause", "dies_not"],
+            &[("LAB_JOBS", jobs)],
+        );
         output.assert_failed_with(&["1 passed; 1 failed"]);
-        for text in [note, "sample-tests --exact hangs\n"] {
-            assert_eq!(output.text.contains(text), jobs == "2", "{}", output.text);
-        }
+        let has_command = output
+            .text
+            .contains("sample-tests --exact fails_after_a_pause\n");
+        assert_eq!(has_command, jobs == "2", "{}", output.text);
     }
 }
 

@@ -446,6 +446,8 @@ fn the_limit_on_memory_counts_only_what_a_test_uses() {
                 requires_failover: false,
                 is_minimal: false,
                 memory_limit_mib: 100,
+                memory_budget_mib: None,
+                time_limit: harness::DEFAULT_TIME_LIMIT,
             };
             let run = TestRun {
                 simulation: simulation.clone(),
@@ -458,4 +460,45 @@ fn the_limit_on_memory_counts_only_what_a_test_uses() {
         let failure = run("uses_much_memory").result.unwrap_err().to_string();
         assert!(failure.contains("used more than 100 MiB"), "{failure}");
     }
+}
+
+#[test]
+fn a_late_run_says_so_first() {
+    let mut output = Vec::new();
+    let run = graded_run_of_sample("fails_after_a_pause");
+    let finished = run_test(run, &mut |bytes| output.extend_from_slice(bytes));
+    let lateness = finished.failure().unwrap().lateness.unwrap();
+    assert!(!lateness.is_self_inflicted);
+    assert!(lateness.longest_delay > Duration::from_millis(900));
+
+    let output = String::from_utf8(output).unwrap();
+    let (before_failure, _) = output.split_once("  ... FAILED").unwrap();
+    let figure = format!("up to {} ms late", lateness.longest_delay.as_millis());
+    assert!(before_failure.contains(&figure), "{output}");
+}
+
+#[test]
+fn no_delay_excuses_a_wrong_result() {
+    let finished = run_test(graded_run_of_sample("is_wrong_after_a_pause"), &mut |_| ());
+    let failure = finished.failure().unwrap();
+    assert_eq!(failure.kind, harness::FailureKind::WrongResult);
+    assert_eq!(failure.lateness, None);
+}
+
+#[test]
+fn a_test_reports_its_own_failure_at_the_graders_shorter_limit() {
+    let grading = GradingOptions {
+        requires_failover: false,
+        is_minimal: false,
+        memory_limit_mib: 2048,
+        memory_budget_mib: None,
+        time_limit: Duration::from_secs(2),
+    };
+    let run = TestRun {
+        grading: Some(grading),
+        ..graded_run_of_sample("hangs")
+    };
+    let finished = run_test(run, &mut |_| ());
+    let headline = &finished.failure().unwrap().headline;
+    assert_eq!(headline, "test took longer than 2 seconds");
 }

@@ -15,6 +15,7 @@ use crate::event_history::{EventHistory, Mistake};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::Duration;
+use tables::Lateness;
 
 /// The heading that is printed after a diagnosis if indented lines follow. Without it, they would
 /// look like part of the diagnosis.
@@ -41,6 +42,8 @@ pub enum FailureKind {
     /// A check of the test or of the harness failed.
     #[default]
     Check,
+    /// A check found a [`WrongResult`](tables::WrongResult), which no delay can cause.
+    WrongResult,
     /// A thread panicked outside the test's own files.
     Panic,
     /// The test exceeded its time limit.
@@ -53,6 +56,13 @@ pub enum FailureKind {
     InvalidStep,
     /// The test's process gave no result.
     Unreported,
+}
+
+impl FailureKind {
+    /// Returns whether a check of the test or of the harness failed.
+    pub fn is_check(self) -> bool {
+        matches!(self, Self::Check | Self::WrongResult | Self::Slow)
+    }
 }
 
 /// A diagnosis or a missing step in its final wording.
@@ -116,6 +126,8 @@ impl fmt::Display for Artifacts {
 pub struct Failure {
     /// What ended the test.
     pub kind: FailureKind,
+    /// The delays that can explain the failure. See [`Failure::describe_lateness`].
+    pub lateness: Option<Lateness>,
     /// One line that says what went wrong.
     pub headline: String,
     /// Where progress stopped, if the test waited in vain. Its body has a help only if there is no
@@ -189,6 +201,17 @@ impl Failure {
         }
     }
 
+    /// Returns whether the machine's delays can explain the failure.
+    pub fn is_machine_late(&self) -> bool {
+        self.lateness.is_some_and(|late| !late.is_self_inflicted)
+    }
+
+    /// Returns the lines that precede the message of a late run, or else nothing.
+    pub fn describe_lateness(&self) -> String {
+        let note = self.lateness.map(|lateness| format!("{lateness}\n"));
+        note.unwrap_or_default()
+    }
+
     /// Sets the diagnosis.
     pub fn with_diagnosis(mut self, diagnosis: Option<&Diagnosis>) -> Failure {
         self.set_diagnosis(diagnosis);
@@ -233,10 +256,11 @@ impl Failure {
         if self.diagnosis.is_none() {
             self.set_diagnosis(history.diagnosis.as_ref());
         }
+        let is_late = self.is_machine_late();
         self.progress = history.stall.as_ref().map(|stall| Explanation {
             summary: stall.sentence.clone(),
             body: match (stall.help, &self.diagnosis) {
-                (Some(help), None) => wrap_line(HELP_PREFIX, help),
+                (Some(help), None) if !is_late => wrap_line(HELP_PREFIX, help),
                 _ => String::new(),
             },
         });

@@ -29,7 +29,7 @@ pub fn shorten_for_terminal(
     failure.appendix.clear();
     let tables = std::mem::take(&mut failure.tables);
     let room = MAX_LINES.saturating_sub(count_lines(failure));
-    let is_check = matches!(failure.kind, FailureKind::Check | FailureKind::Slow);
+    let is_check = failure.kind.is_check();
     // The evidence of a hang or a panic is its threads or its backtrace.
     if !is_check && failure.diagnosis.is_some() && history.diagnosis.is_none() {
         history.hide_events();

@@ -1,10 +1,9 @@
-//! Reads the thread and CPU limits of this process's Linux cgroups.
+//! Reads the thread and memory limits of this process's Linux cgroups.
 //!
 //! Containers and systemd services are cgroups. Each can have its own limits, which all the
 //! processes in it share.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 /// A cgroup's limit on its total number of processes and threads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,17 +31,6 @@ pub fn cgroup_memory_limit() -> Option<u64> {
         .iter()
         .filter_map(|limit| limit.trim().parse().ok())
         .min()
-}
-
-/// Returns how long a CPU quota has throttled this process's cgroup, summed over all cores. Returns
-/// `None` if it has never been throttled.
-///
-/// `docker run --cpus` and systemd's `CPUQuota=` set such quotas.
-pub fn throttled_time() -> Option<Duration> {
-    read_cgroup_files("cpu", "cpu.stat")
-        .iter()
-        .filter_map(|cpu_stat| parse_throttled_time(cpu_stat))
-        .max()
 }
 
 /// Reads the file `file_name`, such as `pids.max`, from each cgroup that encloses this process,
@@ -104,23 +92,6 @@ fn tightest_thread_limit(max_files: &[String], current_files: &[String]) -> Opti
     limits.min_by_key(|limit| limit.most.saturating_sub(limit.used))
 }
 
-/// Extracts the throttled time from the contents of `cpu.stat`. Returns `None` if it is missing or
-/// zero.
-fn parse_throttled_time(cpu_stat: &str) -> Option<Duration> {
-    let counter = |name: &str| {
-        cpu_stat.lines().find_map(|line| {
-            let value = line.strip_prefix(name)?.strip_prefix(' ')?;
-            value.trim().parse::<u64>().ok()
-        })
-    };
-    // cgroup v2 counts microseconds, and v1 counts nanoseconds.
-    let time = match counter("throttled_usec") {
-        Some(micros) => Duration::from_micros(micros),
-        None => Duration::from_nanos(counter("throttled_time")?),
-    };
-    (!time.is_zero()).then_some(time)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -153,15 +124,6 @@ mod tests {
         );
         assert_eq!(directories(v1, "cpu"), ["/sys/fs/cgroup/cpu/"]);
         assert!(directories("", "pids").is_empty());
-    }
-
-    #[test]
-    fn parses_throttled_time_of_cgroup_v1_and_v2() {
-        let v1 = "nr_periods 9\nnr_throttled 3\nthrottled_time 2500000000\n";
-        let v2 = "usage_usec 900\nnr_periods 9\nnr_throttled 3\nthrottled_usec 2500000\n";
-        assert_eq!(parse_throttled_time(v1), Some(Duration::from_millis(2500)));
-        assert_eq!(parse_throttled_time(v2), Some(Duration::from_millis(2500)));
-        assert_eq!(parse_throttled_time("usage_usec 900\n"), None);
     }
 
     #[test]

@@ -7,6 +7,7 @@
 //! | --- | --- |
 //! | record every RPC | [`set_observer`] |
 //! | hold, slow down or react to messages | [`make_faulty_network`] |
+//! | measure how late messages arrive | [`set_delay_observer`] |
 //! | tell whose code a thread runs | [`set_thread_hooks`] |
 //! | find out why a thread could not start | [`record_thread_allowance`] |
 #![forbid(unsafe_code)]
@@ -15,7 +16,7 @@ mod cgroup;
 mod faults;
 mod spawn_failure;
 
-pub use cgroup::{CgroupLimit, cgroup_limit, cgroup_memory_limit, throttled_time};
+pub use cgroup::{CgroupLimit, cgroup_limit, cgroup_memory_limit};
 pub use faults::{Departure, FaultyNetwork, Message};
 pub use spawn_failure::{OTHERS_HAVE_THREADS_CODE, others_have_threads, record_thread_allowance};
 
@@ -40,6 +41,7 @@ pub struct ThreadHooks {
 
 struct Tools {
     observer: OnceLock<&'static dyn Hooks>,
+    delay_observer: OnceLock<fn(Duration)>,
     threads: OnceLock<ThreadHooks>,
     are_calls_suspended: AtomicBool,
 }
@@ -47,6 +49,7 @@ struct Tools {
 /// This is a static because labrpc's hooks belong to the process.
 static TOOLS: Tools = Tools {
     observer: OnceLock::new(),
+    delay_observer: OnceLock::new(),
     threads: OnceLock::new(),
     are_calls_suspended: AtomicBool::new(false),
 };
@@ -60,6 +63,11 @@ fn installed_tools() -> &'static Tools {
 /// Only the first call has an effect.
 pub fn set_observer(observer: &'static dyn Hooks) {
     installed_tools().observer.get_or_init(|| observer);
+}
+
+/// Passes [`Hooks::on_delay`] on to `observer`. Only the first call has an effect.
+pub fn set_delay_observer(observer: fn(Duration)) {
+    installed_tools().delay_observer.get_or_init(|| observer);
 }
 
 /// Installs the hooks for threads. Only the first call has an effect.
@@ -94,6 +102,16 @@ impl Hooks for Tools {
     fn on_step(&self, rpc: u64, step: Step<'_>) {
         if let Some(observer) = self.observer.get() {
             observer.on_step(rpc, step);
+        }
+    }
+
+    fn measures_delays(&self) -> bool {
+        self.delay_observer.get().is_some()
+    }
+
+    fn on_delay(&self, delay: Duration) {
+        if let Some(observer) = self.delay_observer.get() {
+            observer(delay);
         }
     }
 

@@ -14,10 +14,10 @@ pub fn check_appends(value: &str, counts: &[usize]) {
     if let Some(error) = find_wrong_element(value, counts) {
         let has_one_client = counts.iter().filter(|count| **count > 0).count() <= 1;
         let difference = fault(value, counts).filter(|_| has_one_client);
-        panic!(
+        tables::WrongResult(format!(
             "{error}\n  {}",
             difference.unwrap_or(format!("got {value:?}"))
-        );
+        )).raise();
     }
 }
 

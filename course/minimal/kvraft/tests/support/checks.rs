@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 #[track_caller]
 pub fn check_pending(name: &str, client: usize, operation: &Task<()>, deadline: Instant) {
     let is_done = operation.result().recv_deadline(deadline).is_ok();
-    assert!(!is_done, "{name} in minority completed (client {client})");
+    tables::assert_correct!(!is_done, "{name} in minority completed (client {client})");
 }
 
 /// Checks that the operation completes within `limit`, now that the partition has healed.

@@ -1,4 +1,4 @@
-//! Fills the table of servers and the table of RPCs, for a failed or stuck test.
+//! Fills the tables of servers and of RPCs, and measures delays, for a failed or stuck test.
 
 use super::harness::{call_solution, elapsed};
 use labrpc::{Describers, Request, Step, hooks::Hooks};
@@ -8,7 +8,7 @@ use std::cell::Cell;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
-use tables::{Observation, RpcTable, ServerTable, Status};
+use tables::{LatenessMeter, Observation, RpcTable, ServerTable, Status};
 
 const WIDTH_COLUMNS: usize = 88;
 
@@ -20,6 +20,8 @@ static TABLES: Mutex<Tables> = Mutex::new(Tables {
     rafts: Vec::new(),
     time: Duration::ZERO,
 });
+
+pub static LATENESS: LatenessMeter = LatenessMeter::new(|| tables::read_cpu_time("/proc/self/stat"));
 
 thread_local!(static STARTING_SERVER: Cell<Option<usize>> = const { Cell::new(None) });
 
@@ -126,5 +128,13 @@ impl Hooks for RpcObserver {
 
     fn on_step(&self, ticket: u64, step: Step<'_>) {
         TABLES.lock().rpcs.record_step(ticket, elapsed(), step);
+    }
+
+    fn measures_delays(&self) -> bool {
+        true
+    }
+
+    fn on_delay(&self, delay: Duration) {
+        LATENESS.record_delay(delay);
     }
 }

@@ -4,9 +4,10 @@
 //! verdict itself. The budget counts CPU time, so a busy machine loses nothing.
 
 use super::lock_ignoring_poison;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
+use tables::read_cpu_time;
 
 const MAX_CPU_TIME: Duration = Duration::from_secs(5);
 
@@ -40,7 +41,7 @@ impl Budget {
     /// Starts to count the calling thread's time, or that of all threads if there is no `/proc`.
     pub(super) fn for_current_thread() -> Budget {
         let path = std::fs::canonicalize("/proc/thread-self/stat").ok();
-        Budget::start(path.filter(|path| read_thread_cpu_time(path).is_some()))
+        Budget::start(path.filter(|path| read_cpu_time(path).is_some()))
     }
 
     fn start(thread_stat: Option<PathBuf>) -> Budget {
@@ -67,17 +68,6 @@ impl Drop for Budget {
     }
 }
 
-fn read_thread_cpu_time(stat_path: &Path) -> Option<Duration> {
-    const CLOCK_TICK: Duration = Duration::from_millis(10);
-    let stat = std::fs::read_to_string(stat_path).ok()?;
-    let (_, after_name) = stat.rsplit_once(") ")?;
-    // These are utime and stime in proc_pid_stat(5).
-    let fields = after_name.split(' ').skip(11).take(2);
-    fields
-        .map(|ticks| Some(CLOCK_TICK * ticks.parse::<u32>().ok()?))
-        .sum()
-}
-
 /// What the process had used at one moment.
 #[derive(Clone, Copy)]
 struct Usage {
@@ -101,7 +91,7 @@ impl BudgetMeter {
         let usage = Usage {
             at: Instant::now(),
             cpu_time: match &allowance.thread_stat {
-                Some(path) => read_thread_cpu_time(path)?,
+                Some(path) => read_cpu_time(path)?,
                 None => sim::os::process_cpu_time(),
             },
             peak_bytes: sim::os::peak_memory().unwrap_or(0),

@@ -4,7 +4,7 @@
 //! it runs, such as a panic, a deadlock or a lack of time, the pass stands.
 
 use super::finish::{self, FailureReporter};
-use super::{ipc, lock_ignoring_poison, spawn, test_api};
+use super::{ipc, lateness, lock_ignoring_poison, spawn, test_api};
 use report::Failure;
 use std::sync::Mutex;
 use std::time::Duration;
@@ -35,7 +35,9 @@ pub(super) fn run() {
     if let Ok(Err(message)) = task.result().recv_timeout(FINAL_CHECK_TIMEOUT) {
         finish::set_pass_protected(false);
         sim::unsimulated(|| {
-            FailureReporter::acquire(None).report_without_analysis(Failure::from_message(&message))
+            let mut failure = Failure::from_message(&message);
+            lateness::add_to(&mut failure);
+            FailureReporter::acquire(None).report_without_analysis(failure)
         });
     }
 }

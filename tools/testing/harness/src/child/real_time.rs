@@ -2,7 +2,9 @@
 
 use super::stuck_warning::{self, StuckCallMonitor};
 use super::thread_leaks::BaselineThreads;
-use super::{deadlock, final_check, logger, service_observer, state_poller, thread_peak, watchdog};
+use super::{
+    deadlock, final_check, lateness, logger, service_observer, state_poller, thread_peak, watchdog,
+};
 use crate::protocol::RunRequest;
 use crate::test::Test;
 use crate::thread_limit::max_pool_threads;
@@ -25,6 +27,7 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
     } else {
         record::check_decoded_types(None);
     }
+    lateness::start_measuring();
     logger::install(request);
     let baseline = BaselineThreads::capture();
     if let Some(max_threads) = max_pool_threads() {
@@ -43,7 +46,9 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
 
     let mut stuck_calls = StuckCallMonitor::default();
     while wait_for_next_poll(&done, request.options.counts_threads) {
-        watchdog::poll_watchdog(limit);
+        // A grader that is short of time must not take a pass away.
+        let shorter_limit = request.time_limit.filter(|_| !watchdog::is_pass_final());
+        watchdog::poll_watchdog(shorter_limit.map_or(limit, |shorter| shorter.min(limit)));
         if stuck_warning::is_interrupted() {
             watchdog::fail_after_interrupt();
         }
@@ -72,12 +77,11 @@ pub(super) fn run(limit: Duration, (name, test): Test, request: &RunRequest) -> 
 /// threads must not make the polls more frequent, because they can run the deadlock detector.
 fn wait_for_next_poll(done: &Receiver<()>, counts_threads: bool) -> bool {
     let next_poll = Instant::now() + watchdog::POLL_INTERVAL;
-    let interval = if counts_threads {
-        THREAD_SAMPLE_INTERVAL
-    } else {
-        watchdog::POLL_INTERVAL
+    let sleep = |interval| match counts_threads {
+        true => done.recv_timeout(THREAD_SAMPLE_INTERVAL),
+        false => done.recv_timeout(interval),
     };
-    while done.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+    while lateness::METER.sample_and_sleep(sleep) == Err(RecvTimeoutError::Timeout) {
         if counts_threads {
             thread_peak::sample_kernel_threads();
         }

@@ -51,7 +51,11 @@ pub fn is_largest_over_budget(process_id: u32, budget_mib: u64) -> bool {
     if own_mib <= MIB_PER_TEST {
         return false;
     }
-    let program_of = |id: u32| fs::read_link(format!("/proc/{id}/exe")).ok();
+    // A graded test hides its `exe` link, but not its command line.
+    let program_of = |id: u32| {
+        let command_line = fs::read_to_string(format!("/proc/{id}/cmdline")).ok()?;
+        Some(command_line.split_once('\0')?.0.to_string())
+    };
     let (Some(program), Ok(processes)) = (program_of(process_id), fs::read_dir("/proc")) else {
         return false;
     };

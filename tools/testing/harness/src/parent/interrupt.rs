@@ -10,7 +10,7 @@
 use super::child_process::ChildProcess;
 use super::child_results::{ChildResults, ReportedResult};
 use crate::protocol::{RESULT_SEPARATOR, RunRequest};
-use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
+use crate::terminal::{format_failure, wrap_message};
 use parking_lot::Mutex;
 use std::io::Write;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -103,7 +103,7 @@ impl InterruptWatch<'_> {
             Some(ReportedResult::Failed { failure, .. }) => {
                 let mut failure = failure.clone();
                 failure.appendix.clear();
-                wrap_message(&format!("{FAILED_LINE_PREFIX} -- {failure}\n"))
+                format_failure(&failure, "")
             }
             _ => self.request.first_run_output.clone()?,
         };

@@ -23,7 +23,7 @@ pub(super) fn max_real_time_tests(environment: &Environment) -> usize {
 }
 
 /// Returns what this machine can spare now.
-pub(super) fn measure_capacity() -> Capacity {
+pub fn measure_capacity() -> Capacity {
     let memory_limits = [
         sim::os::available_memory(),
         rpc_hooks::cgroup_memory_limit(),

@@ -13,7 +13,7 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// Fails if a thread cannot be started.
-pub(super) fn start_jobs<Job, Message: Send + 'static>(
+pub fn start_jobs<Job, Message: Send + 'static>(
     jobs: impl Iterator<Item = Job> + Send + 'static,
     workers: usize,
     work: impl Fn(Job, &Sender<Message>) + Send + Sync + 'static,

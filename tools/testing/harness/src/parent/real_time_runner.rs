@@ -15,8 +15,9 @@ use crate::status_line::StatusLine;
 use crate::terminal::{format_for_terminal, wrap_message, write_test_output};
 use anyhow::Result;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
+use report::Failure;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 /// How long to wait for a test's output before the progress is shown.
@@ -40,8 +41,6 @@ pub(super) struct RealTimeRunner {
     jobs: Option<Receiver<Receiver<RunEvent>>>,
     started: Instant,
     status_line: StatusLine,
-    /// Whether a failure has had the note about running its test alone.
-    has_noted_load: AtomicBool,
 }
 
 struct SharedState {
@@ -74,8 +73,6 @@ struct FinishedRun {
     number: u64,
     test: FinishedTest,
     duration: Duration,
-    /// Whether another run overlapped this one.
-    was_beside_others: bool,
 }
 
 impl RealTimeRunner {
@@ -109,7 +106,6 @@ impl RealTimeRunner {
             jobs,
             started: Instant::now(),
             status_line: StatusLine::new(false),
-            has_noted_load: AtomicBool::new(false),
         })
     }
 
@@ -166,11 +162,14 @@ impl RealTimeRunner {
             replay_command: String::new(),
         };
         let mut failure = summarize_failures(&failures, run_count, printed_failure);
+        let is_late = |run: &FinishedRun| run.test.failure().is_some_and(Failure::is_machine_late);
         if let Some(failure) = &mut failure
-            && failures.iter().all(|run| run.was_beside_others)
-            && !self.has_noted_load.swap(true, Ordering::SeqCst)
+            && self.shared.is_side_by_side
+            && failures.iter().all(is_late)
         {
-            failure.replay_instructions = tests.format_note_about_load(name);
+            let cargo = tests.binary.as_ref().map(TestBinary::cargo_command);
+            let command = report::real_time_command(cargo.as_deref(), name);
+            failure.replay_instructions = format!("To run the test alone:\n    {command}\n");
         }
         TestOutcome {
             test: name.to_string(),
@@ -286,7 +285,6 @@ impl SharedState {
         let limit = lab::time_limit(name).unwrap_or(tests.default_limit) + HANG_REPORT_TIMEOUT;
 
         let started = Instant::now();
-        let finished_before = self.finished_runs.load(Ordering::SeqCst);
         self.started_runs.fetch_add(1, Ordering::SeqCst);
         let finished = match launcher_for(tests.binary.as_ref()) {
             Ok(mut launcher) => {
@@ -295,26 +293,12 @@ impl SharedState {
             }
             Err(failure) => failure.into(),
         };
-        let was_beside_others = self.started_runs.load(Ordering::SeqCst) > finished_before + 1;
         self.finished_runs.fetch_add(1, Ordering::SeqCst);
         FinishedRun {
             number,
             test: finished,
             duration: started.elapsed(),
-            was_beside_others,
         }
-    }
-}
-
-impl RealTimeTests {
-    fn format_note_about_load(&self, name: &str) -> String {
-        let cargo = self.binary.as_ref().map(TestBinary::cargo_command);
-        format!(
-            "note: {name} failed while other tests were running.\n  \
-             A busy machine can make correct code miss a time limit. To run the test \
-             alone:\n    {}\n",
-            report::real_time_command(cargo.as_deref(), name)
-        )
     }
 }
 

@@ -17,7 +17,7 @@ use crate::environment::warns_of_inferred_findings;
 use crate::protocol::{
     LeakPolicy, OvertimePolicy, ReportPolicy, RunRequest, TestOptions, TrustLevel, format_warning,
 };
-use crate::terminal::{FAILED_LINE_PREFIX, wrap_message};
+use crate::terminal::format_failure;
 use report::{Artifacts, SimulatedRun};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -73,6 +73,10 @@ pub struct GradingOptions {
     pub is_minimal: bool,
     /// How much physical memory the test may use.
     pub memory_limit_mib: u64,
+    /// How much physical memory the tests may use together, if they run side by side.
+    pub memory_budget_mib: Option<u64>,
+    /// When a test in real time fails, if that is sooner than its own time limit.
+    pub time_limit: Duration,
 }
 
 /// Runs one test in a new process group, passes its output to `on_output`, and finally kills every
@@ -96,7 +100,7 @@ pub fn run_test(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedT
             && warns_of_inferred_findings().unwrap_or(false),
         ..TestOptions::default()
     };
-    if let Some(grading) = run.grading {
+    if let Some(grading) = &run.grading {
         options.requires_failover = grading.requires_failover;
         options.is_minimal = grading.is_minimal;
         options.memory_limit_mib = Some(grading.memory_limit_mib);
@@ -115,6 +119,8 @@ pub fn run_test(run: TestRun<'_>, on_output: &mut dyn FnMut(&[u8])) -> FinishedT
         is_side_by_side: simulation
             .as_ref()
             .is_some_and(|run| run.hunted.is_some() && !run.is_shown),
+        memory_budget_mib: run.grading.as_ref().and_then(|all| all.memory_budget_mib),
+        time_limit: run.grading.as_ref().map(|all| all.time_limit),
         trust: run.trust,
         workspace: run.workspace.map(Path::to_path_buf),
         simulation: simulation.map(|simulation| SimulatedRun {
@@ -306,8 +312,7 @@ pub(super) fn run_child(
             ReportedResult::Failed { failure, .. } => {
                 failure.appendix.clear();
                 failure.add_note(&format_missing_analysis(false, &analysis_fate));
-                let text = format!("{FAILED_LINE_PREFIX} -- {failure}\n");
-                on_output(wrap_message(&text).as_bytes());
+                on_output(format_failure(failure, "").as_bytes());
             }
         }
         result

@@ -6,6 +6,7 @@
 mod endless_analysis;
 mod final_checks;
 mod final_passes;
+mod late;
 mod lock_cycles;
 mod many_runs;
 mod out_of_scope;
@@ -19,6 +20,7 @@ use final_passes::*;
 use harness::record::{self, Counterexample, OpKind};
 use harness::{Launcher, LeakPolicy, PassedLine, SimulatedRun, TestRun, TrustLevel};
 use labrpc::{ClientEnd, Network, Server, Service};
+use late::*;
 use lock_cycles::*;
 use many_runs::*;
 use out_of_scope::*;
@@ -59,7 +61,7 @@ macro_rules! sample_tests {
     ($($test:ident)*) => { [$((stringify!($test), || run_sample($test))),*] };
 }
 
-const SAMPLE_TESTS: [harness::Test; 101] = sample_tests! {
+const SAMPLE_TESTS: [harness::Test; 103] = sample_tests! {
     passes panics panics_on_a_thread panics_in_a_go_statement dies_by_exit dies_by_abort hangs
     deadlocks leaves_a_go_statement leaves_a_thread_without_a_name leaves_threads_of_some_kinds
     leaves_a_thread_that_spins leaves_a_thread_that_panics leaves_a_thread_extra
@@ -89,6 +91,7 @@ const SAMPLE_TESTS: [harness::Test; 101] = sample_tests! {
     recurses_deeply overflows_while_recording overflows_after_its_pass exits_after_its_pass
     deadlocks_after_its_pass exits_in_its_second_phase panics_in_its_second_phase
     has_a_leftover_in_its_second_phase overflows_on_many_threads fails_after_an_overflow
+    fails_after_a_pause is_wrong_after_a_pause
 };
 
 fn main() -> ExitCode {

@@ -49,6 +49,8 @@ pub struct Recording {
     pub(crate) unresponsive: Option<(usize, Duration)>,
     /// The servers on which the service was waiting for a lock or for `start` at the end.
     pub(crate) locked_out_handlers: Vec<usize>,
+    /// Whether the machine's delays can explain a lack of progress.
+    pub(crate) is_late: bool,
     /// Why the servers' events and the RPCs were left out, if they were.
     pub(crate) out_of_scope: Option<record::OutOfScope>,
 }
@@ -172,6 +174,7 @@ impl Recording {
             servers: self.servers.clone(),
             incarnations: self.incarnations.clone(),
             locked_out_handlers: self.locked_out_handlers.clone(),
+            is_late: self.is_late,
             rpcs: self.rpcs[self.rpcs.partition_point(|rpc| rpc.sent < start)..].to_vec(),
             lacks_early_rpcs: true,
             coverage,

@@ -60,6 +60,11 @@ impl Recording {
         self.locked_out_handlers = servers;
     }
 
+    /// Records whether the machine's delays can explain a lack of progress.
+    pub fn set_late(&mut self, is_late: bool) {
+        self.is_late = is_late;
+    }
+
     /// Whether a handler decoded a command that none of its server's own threads did. Their
     /// conversions then do not show all that the service received.
     fn has_commands_of_handlers(&self) -> bool {

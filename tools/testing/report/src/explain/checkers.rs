@@ -5,7 +5,8 @@
 //! `analysis::facts` explains how much a message proves.
 //!
 //! If a test waited in vain, `progress` first finds the step that did not happen. Only the checkers
-//! for that step run, and each must say more than that the step is missing.
+//! for that step run, and each must say more than that the step is missing. Their findings rest on
+//! timing, so none of them runs if the machine was late.
 
 mod applied_order;
 mod applies;
@@ -185,7 +186,7 @@ pub(crate) fn diagnose_failure(
     let mut is_cause_about_progress = false;
     if !server_thread_failed {
         stall = find_stall(service);
-        if cause.is_none() {
+        if cause.is_none() && !analysis.is_late {
             cause = explain_missing_step(service, &input, stall.as_ref().map(|stall| stall.step));
             is_cause_about_progress = cause.is_some();
         }

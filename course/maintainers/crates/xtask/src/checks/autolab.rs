@@ -115,7 +115,7 @@ pub fn check_autolab(context: &Context<'_>) -> Result<()> {
 
     let submission = context.root.join(query_lab(context, "handin", lab)?);
     let started = Instant::now();
-    let output = context.run(assessment.job(context, &submission).env("LIMIT", "500"))?;
+    let output = context.run(assessment.job(context, &submission).env("LIMIT", "20000"))?;
     let seconds = started.elapsed().as_secs();
     assert_points(&output, assessment.max_points)?;
     println!("  {} points, in {seconds} s", assessment.max_points);

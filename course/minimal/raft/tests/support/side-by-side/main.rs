@@ -16,10 +16,6 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 /// How much output is read at once, because endless output may have no newlines.
 const MAX_LINE_BYTES: u64 = 1 << 16;
 
-const NOTE_ABOUT_LOAD: &str = "\
-note: the tests ran side by side, and a busy machine can make correct code miss a time limit.
-  To run one test at a time, add LAB_JOBS=1 to the command.";
-
 fn main() -> io::Result<ExitCode> {
     let mut arguments = env::args().skip(1);
     let program = arguments.next().unwrap_or_default();
@@ -80,9 +76,6 @@ fn main() -> io::Result<ExitCode> {
         } else if has_run {
             passed += 1;
         }
-    }
-    if failed > 0 && is_side_by_side {
-        println!("{NOTE_ABOUT_LOAD}");
     }
     println!("{passed} passed, {failed} failed");
     Ok(ExitCode::from(u8::from(passed == 0 || failed > 0)))
