@@ -63,7 +63,7 @@ impl fmt::Display for Lateness {
         let millis = self.longest_delay.as_millis();
         write!(f, "note: RPCs and timers were up to {millis} ms late, ")?;
         if self.is_self_inflicted {
-            return f.write_str("because the test's own threads kept the cores busy.");
+            return f.write_str("because of the test's own threads.");
         }
         // `grade-with-cargo` recognizes the first line.
         f.write_str(
@@ -160,21 +160,32 @@ impl LatenessMeter {
     }
 }
 
-/// Judges the machine's delays first. If they explain nothing, it adds the test's own.
+/// Returns the delays that can explain why a `wait` ended in vain at the last of the `samples`.
 fn find_lateness(samples: &[Sample], cores: usize, wait: Wait) -> Option<Lateness> {
-    let mut by_machine = samples.to_vec();
-    for (index, sample) in by_machine.iter_mut().enumerate() {
-        if is_self_inflicted(&samples[..=index], cores) {
-            sample.delay = Duration::ZERO;
+    let end = samples.last()?.time;
+    let first_within = |age| samples.partition_point(|sample| sample.time + age < end);
+    let longest_from = |first| (first..samples.len()).max_by_key(|&index| samples[index].delay);
+    let is_own = |index: usize| is_self_inflicted(&samples[..=index], cores);
+    match wait {
+        Wait::Check => {
+            let longest = longest_from(first_within(RECOVERY_TIME))?;
+            (samples[longest].delay >= DISRUPTIVE_DELAY).then(|| Lateness {
+                longest_delay: samples[longest].delay,
+                is_self_inflicted: is_own(longest),
+            })
+        }
+        Wait::TimeLimit { pending_for } => {
+            let lost = lost_time(samples, |_| true);
+            let was_slowed = lost > end.mul_f64(SIGNIFICANT_LOST_SHARE);
+            // Many short delays add up, but they do not keep a single call from returning.
+            let is_stuck = had_time_to_recover(&samples[first_within(pending_for)..]);
+            let longest = longest_from(0)?;
+            (was_slowed && !is_stuck).then(|| Lateness {
+                longest_delay: samples[longest].delay,
+                is_self_inflicted: lost_time(samples, is_own) > lost / 2,
+            })
         }
     }
-    let judge = |samples, is_self_inflicted| {
-        Some(Lateness {
-            longest_delay: find_explaining_delay(samples, wait)?,
-            is_self_inflicted,
-        })
-    };
-    judge(&by_machine, false).or_else(|| judge(samples, true))
 }
 
 /// Returns whether the process had most of the cores during the delay of the last sample.
@@ -193,29 +204,14 @@ fn is_self_inflicted(samples: &[Sample], cores: usize) -> bool {
     after.saturating_sub(before) > (last.time - first.time).mul_f64(OWN_CPU_SHARE * cores as f64)
 }
 
-/// If the delays can explain why a `wait` ended in vain, returns the longest one that matters.
-fn find_explaining_delay(samples: &[Sample], wait: Wait) -> Option<Duration> {
-    let end = samples.last()?.time;
-    let since = |start| &samples[samples.partition_point(|sample| sample.time < start)..];
-    let longest = |samples: &[Sample]| samples.iter().map(|sample| sample.delay).max();
-    match wait {
-        Wait::Check => {
-            let delay = longest(since(end.saturating_sub(RECOVERY_TIME)))?;
-            (delay >= DISRUPTIVE_DELAY).then_some(delay)
-        }
-        Wait::TimeLimit { pending_for } => {
-            // Many short delays add up, but they do not keep a single call from returning.
-            let was_slowed = lost_time(samples) > end.mul_f64(SIGNIFICANT_LOST_SHARE);
-            let is_stuck = had_time_to_recover(since(end.saturating_sub(pending_for)));
-            longest(samples).filter(|_| was_slowed && !is_stuck)
-        }
+/// Returns for how long some thread was waiting to run, in the samples whose index `is_counted`.
+fn lost_time(samples: &[Sample], is_counted: impl Fn(usize) -> bool) -> Duration {
+    let mut lost = Duration::ZERO;
+    for index in (1..samples.len()).filter(|&index| is_counted(index)) {
+        let Sample { time, delay, .. } = samples[index];
+        lost += delay.min(time - samples[index - 1].time);
     }
-}
-
-/// Returns for how long some thread was waiting to run, at least.
-fn lost_time(samples: &[Sample]) -> Duration {
-    let lost = |pair: &[Sample]| pair[1].delay.min(pair[1].time - pair[0].time);
-    samples.windows(2).map(lost).sum()
+    lost
 }
 
 /// Returns whether there is a period of [`RECOVERY_TIME`] without a disruptive delay.
@@ -262,14 +258,15 @@ mod tests {
 
     #[test]
     fn only_a_recent_long_delay_explains_a_failed_check() {
-        let cases: [(&[Period], &str); 7] = [
+        let cases: [(&[Period], &str); 8] = [
             (&[], "on time"),
             (&[(0..30, 40, 0.1)], "on time"),
             (&[(5..6, 900, 0.1)], "on time"),
             (&[(25..26, 900, 0.1)], "machine 900ms"),
             (&[(5..6, 24_000, 0.0)], "machine 24s"),
             (&[(25..30, 900, 1.0)], "own 900ms"),
-            (&[(22..23, 70, 0.1), (25..30, 900, 1.0)], "machine 70ms"),
+            (&[(22..23, 70, 0.1), (25..30, 900, 1.0)], "own 900ms"),
+            (&[(20..21, 900, 0.1), (25..30, 70, 1.0)], "machine 900ms"),
         ];
         for (periods, expected) in cases {
             assert_eq!(judge(30, periods, Wait::Check), expected, "{periods:?}");
