@@ -59,13 +59,7 @@ fn write_package(options: &Options) -> Result<()> {
         "full"
     };
     println!("It is for students who have the {handout} handout.");
-    if !options.has_late_penalty() {
-        println!(
-            "It has no late penalty. To apply the one that the handout states, add \
-             GRADESCOPE=\"--late-days {}\".",
-            options.late_days()
-        );
-    }
+    println!("{}", options.describe_late_policy());
     if !options.gradescope {
         println!(
             "It starts in {} years, so students cannot see it. To release it, set its start, due \

@@ -70,16 +70,18 @@ pub struct Options {
     rust_version: Option<Version>,
     #[arg(help = format!(
         "The percentage of its points that a submission loses for each day late \
-         [default: {LATE_PENALTY_PERCENT_PER_DAY}, but on Gradescope only with --late-days]"
+         [default: {LATE_PENALTY_PERCENT_PER_DAY}]"
     ))]
     #[arg(long, value_name = "PERCENT", value_parser = grade::parse_percentage)]
     late_percent: Option<f64>,
     #[arg(help = format!(
-        "For how many days after the due date submissions are accepted \
-         [default: {MAX_LATE_DAYS}, but on Gradescope only with --late-percent]"
+        "For how many days after the due date submissions are accepted [default: {MAX_LATE_DAYS}]"
     ))]
     #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(..=365))]
     late_days: Option<u32>,
+    /// On Gradescope, accept late submissions without a penalty
+    #[arg(long, requires = "gradescope", conflicts_with_all = ["late_percent", "late_days"])]
+    no_late_rule: bool,
     /// Write the zip for Gradescope instead of the tar for Autolab
     #[arg(long)]
     pub gradescope: bool,
@@ -137,15 +139,18 @@ impl Options {
         self.late_days.unwrap_or(MAX_LATE_DAYS)
     }
 
-    /// Returns whether late work loses points. On Gradescope, an option has to ask for that.
-    pub fn has_late_penalty(&self) -> bool {
-        !self.gradescope || self.late_percent.is_some() || self.late_days.is_some()
+    /// Returns a sentence that says what lateness costs.
+    pub fn describe_late_policy(&self) -> String {
+        if self.no_late_rule {
+            return "Late work loses no points, although the handout may say otherwise.".into();
+        }
+        preflight::describe_late_policy(self.late_percent(), self.late_days()).replace("**", "")
     }
 
     /// Returns the grader's arguments in a job on Gradescope, which has no late penalty of its own.
     pub fn gradescope_job_args(&self) -> String {
         let mut args = self.job_args();
-        if self.has_late_penalty() {
+        if !self.no_late_rule {
             args += &format!(" --late-percent={}", self.late_percent());
             args += &format!(" --late-days={}", self.late_days());
         }
@@ -435,9 +440,12 @@ mod tests {
     }
 
     #[test]
-    fn gradescope_gets_a_late_policy_only_on_request() {
+    fn gradescope_gets_the_announced_late_policy_unless_it_is_turned_off() {
         let args = |args| parse_test_command_line(args).gradescope_job_args();
-        assert!(!args("--gradescope").contains("--late"));
+        let announced =
+            format!(" --late-percent={LATE_PENALTY_PERCENT_PER_DAY} --late-days={MAX_LATE_DAYS}");
+        assert!(args("--gradescope").ends_with(&announced));
+        assert!(!args("--gradescope --no-late-rule").contains("late"));
         let with_policy = args("--gradescope --late-percent 20");
         assert!(
             with_policy.ends_with(&format!(" --late-percent=20 --late-days={MAX_LATE_DAYS}")),

@@ -85,16 +85,26 @@ pub fn write_results_file(
     let metadata = Metadata::read(path);
     let scale = gradescope_points_per_lab_point(&metadata, result, options);
     let needs_all_points = scale == 1.0 && metadata.total_points() == Some(result.max_points());
+    let mut result = result.clone();
+    let late_penalty = match gradescope.late_penalty(&metadata) {
+        Ok(penalty) => penalty,
+        // A job without results would score 0.
+        Err(error) => {
+            let note = format!("no late penalty was applied, because {error}");
+            result.review_notes.push(note);
+            None
+        }
+    };
     let presentation = Presentation {
         scale,
         extra_credit_note: describe_extra_credit(options).filter(|_| !needs_all_points),
-        late_penalty: gradescope.late_penalty(&metadata)?,
+        late_penalty,
         delays_hidden_results: options.hidden_feedback() == HiddenFeedback::AfterDueDate,
         other_copies_note: other_copies_note.map(String::from),
     };
     Ok(fs::write(
         path,
-        format_results_json(result, options, &presentation),
+        format_results_json(&result, options, &presentation),
     )?)
 }
 

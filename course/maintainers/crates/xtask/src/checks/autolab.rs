@@ -227,6 +227,8 @@ pub fn check_gradescope(context: &Context<'_>) -> Result<()> {
     context.run(cmd!(shell, "tar -xf lab3-handin.tar -C {submission}"))?;
     shell.write_file(submission.join("README.md"), "my notes\n")?;
     expect(one_test, 15.0, "15 of 15 points")?;
+    // These jobs have no `submission_metadata.json`.
+    expect(one_test, 15.0, "no late penalty was applied")?;
 
     let server = submission.join("server.rs");
     let source = shell.read_file(&server)?;
