@@ -6,13 +6,13 @@ use crate::configuration::{Configuration, StoredSettings};
 use crate::grading::given_grades::{ClassRules, GivenGrades};
 use crate::grading::grades::{Grade, GradingScheme, HANDOUT_REQUEST, Status};
 use crate::grading::inquiry::{Inquiry, OpenQuestions};
-use crate::grading::question::format_questions;
+use crate::grading::question::{format_questions, wrap_sentence};
 use crate::grading::review::Reviewer;
 use crate::grading::shutdown::Shutdown;
 use crate::grading::similarity::describe_resemblance;
 use crate::grading::test_runs::StoredTestResults;
 use crate::grading::workers::Grader;
-use crate::import::autolab_export::remove_submissions_created_by_import;
+use crate::import::autolab_export::{AutolabGradeExport, remove_submissions_created_by_import};
 use crate::import::discover::SearchOptions;
 use crate::import::grade_book::GradeBook;
 use crate::import::matching::Class;
@@ -27,10 +27,10 @@ use crate::ledger::journal::{Contradiction, Journal};
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::snapshots::Snapshots;
 use crate::ledger::view;
-use crate::model::lateness::LatePolicy;
+use crate::model::lateness::{LatePolicy, LateRule};
 use crate::model::stable_hash::derive_first_seed;
-use crate::model::submission::LazyContents;
-use crate::results::autolab_import::AutolabImport;
+use crate::model::submission::{LazyContents, Submission};
+use crate::results::autolab_import::{AutolabCheck, AutolabImport};
 use crate::results::console::Console;
 use crate::results::folder::{
     AUTOLAB_FILE, GRADE_BOOK_FILE, LEDGER_FILE, MOODLE_FEEDBACK_FILE, REPORT_FILE, RUBRIC_FILE,
@@ -79,7 +79,7 @@ pub fn run(
     } = &configuration;
     console.print_lines(&remembered.describe_changes(settings))?;
     remembered.record_changes(settings, arguments, &mut journal)?;
-    let policy = settings.late_policy()?;
+    let mut policy = settings.late_policy()?;
     let mut roster = settings.roster.as_deref().map(Roster::read).transpose()?;
     if let (Some(roster), Some(deadline)) = (&mut roster, &policy.deadline) {
         let imported = &journal.imported_without_submission;
@@ -88,7 +88,6 @@ pub fn run(
     let title = assignment_title(options);
     let to_grade_book = |roster| GradeBook::new(roster, settings.column.as_deref(), &title);
     let grade_book = roster.as_ref().map(to_grade_book).transpose()?;
-    let scheme = GradingScheme::new(options, settings, grade_book.as_ref())?;
 
     let lab = options.part.lab();
     let excluded = arguments.out.iter().chain(&settings.roster);
@@ -107,6 +106,19 @@ pub fn run(
         mut found,
         roster_current_until_runs,
     } = collect_uploads(&search, legacy_ledger, &mut journal)?;
+    if roster
+        .as_ref()
+        .and_then(AutolabGradeExport::from_roster)
+        .is_some()
+    {
+        policy.rule = LateRule::LeftToAutolab;
+    } else if settings.late_rule.is_none()
+        && policy.deadline.is_none()
+        && !has_late_marks(&found.submissions, roster.as_ref())
+    {
+        policy.rule = LateRule::WithoutDeadline;
+    }
+    let scheme = GradingScheme::new(options, settings, grade_book.as_ref(), policy.clone())?;
     if let Some(results) = &results {
         let names: Vec<&str> = class.members.iter().map(|one| one.name.as_str()).collect();
         results.check_no_user_files_are_replaced(folder, &names)?;
@@ -306,8 +318,13 @@ impl<'a> ClassRun<'a> {
     ) -> Result<()> {
         let mut lines = Vec::new();
         for (name, contradiction) in contradictions {
+            let verb = if contradiction.is_raise() {
+                "raises"
+            } else {
+                "lowers"
+            };
             let note = format!(
-                "{} replaces the course system's {}",
+                "{} {verb} the course system's {}",
                 self.scheme.to_grade(contradiction.new_points),
                 self.scheme.scale(contradiction.entered_points)
             );
@@ -432,6 +449,13 @@ impl<'a> ClassRun<'a> {
             return outcome;
         }
     }
+}
+
+/// Returns whether the export or the roster says which uploads are late, even without a deadline.
+fn has_late_marks(uploads: &[Submission], roster: Option<&Roster>) -> bool {
+    let mut students = roster.iter().flat_map(|roster| &roster.students);
+    uploads.iter().any(|upload| upload.late_mark.is_some())
+        || students.any(|student| student.moodle_status.is_some())
 }
 
 fn assignment_title(options: &Options) -> String {
@@ -570,6 +594,13 @@ fn print_final_report(
     }
     if let Some(autolab) = &output.autolab {
         lines.extend(autolab.describe(&results.join(AUTOLAB_FILE), output.ledger, &grades));
+    }
+    let checks = output.list_autolab_checks(&grades);
+    if !checks.is_empty() {
+        lines.push("Check in Autolab:".to_string());
+    }
+    for AutolabCheck { student, advice } in checks {
+        lines.extend(wrap_sentence("  ", &format!("{student}: {advice}")));
     }
     if arguments.share.is_none() {
         if let Some(file) = output.build_import_file(&grades)? {

@@ -53,6 +53,9 @@ pub struct Arguments {
     pub accept_new_grades: bool,
     #[command(flatten)]
     pub settings: Settings,
+    /// Accept late submissions without a penalty.
+    #[arg(long, conflicts_with_all = ["late_rule", "late_percent", "late_days"])]
+    pub no_late_rule: bool,
     /// Students had the minimal handout. This is the same as --minimal after `--`. Default:
     /// COURSE_HANDOUT in the rubric.
     #[arg(long)]
@@ -74,6 +77,9 @@ impl Arguments {
     pub fn apply_to(&self, mut settings: Settings) -> Result<Settings> {
         for name in &self.forget {
             settings.forget(name);
+        }
+        if self.no_late_rule {
+            settings.late_rule = Some(false);
         }
         let mut words = self.options.clone();
         words.extend(self.minimal.then(|| "--minimal".into()));
@@ -134,7 +140,7 @@ mod tests {
             out_of: Some(10.0),
             due: Some("2026-10-01 23:59".to_string()),
             time_zone: Some("UTC".to_string()),
-            late_rule: true,
+            late_rule: Some(true),
             ..Settings::default()
         };
         let fields = |settings: &Settings| serde_json::to_value(settings).unwrap();

@@ -57,6 +57,10 @@ impl StoredSettings {
         if results.has_grades_without_rubric() {
             defaults.attempt.get_or_insert(AttemptRule::Latest);
         }
+        // The releases that stored no settings had no late penalty by default.
+        if results.has_grades_without_settings() {
+            defaults.late_rule.get_or_insert(false);
+        }
         Ok(StoredSettings {
             previous,
             defaults,

@@ -11,7 +11,6 @@ pub mod doubt;
 pub mod journal;
 pub mod late_findings;
 pub mod ownership;
-pub mod recorded_lateness;
 pub mod records;
 pub mod repeats;
 pub mod roster_uploads;

@@ -4,7 +4,7 @@
 use crate::course;
 use crate::grader_args::GraderArgs;
 use crate::ledger::attempt_rule::AttemptRule;
-use crate::model::lateness::{LatePolicy, parse_deadline, parse_time_with_offset};
+use crate::model::lateness::{LatePolicy, LateRule, parse_deadline, parse_time_with_offset};
 use anyhow::{Context, Result, ensure};
 use grade::lab::Handout;
 use jiff::SignedDuration;
@@ -40,9 +40,10 @@ pub struct Settings {
     /// The course's time zone, such as America/New_York. Default: this machine's time zone.
     #[arg(long, value_name = "ZONE", value_parser = check_time_zone)]
     pub time_zone: Option<String>,
-    /// Deduct points for each day late, and do not accept submissions after the last day.
-    #[arg(long)]
-    pub late_rule: bool,
+    /// Apply the late policy, even if nothing shows which submissions are late, or the results
+    /// folder remembers --no-late-rule. Default: apply it if --due or the export shows lateness.
+    #[arg(long, num_args = 0, default_missing_value = "true")]
+    pub late_rule: Option<bool>,
     #[arg(help = format!(
         "The percentage to deduct for each day late. Implies --late-rule. Default: {}",
         course::policy().late_percent
@@ -87,7 +88,10 @@ impl Settings {
         self.column = new.column.or(self.column);
         self.due = new.due.or(self.due);
         self.time_zone = new.time_zone.or(self.time_zone);
-        self.late_rule |= new.late_rule || new.late_percent.is_some() || new.late_days.is_some();
+        self.late_rule = new.late_rule.or(self.late_rule);
+        if new.late_percent.is_some() || new.late_days.is_some() {
+            self.late_rule = Some(true);
+        }
         self.late_percent = new.late_percent.or(self.late_percent);
         self.late_days = new.late_days.or(self.late_days);
         self.grace_minutes = new.grace_minutes.or(self.grace_minutes);
@@ -133,7 +137,7 @@ impl Settings {
             "out-of" => self.out_of = None,
             "due" => self.due = None,
             "time-zone" => self.time_zone = None,
-            "late-rule" => self.late_rule = false,
+            "late-rule" => self.late_rule = None,
             "late-percent" => self.late_percent = None,
             "late-days" => self.late_days = None,
             "grace-minutes" => self.grace_minutes = None,
@@ -160,7 +164,10 @@ impl Settings {
         let due_with_offset = self.due.as_deref().and_then(parse_time_with_offset);
         Ok(LatePolicy {
             deadline: self.due.as_ref().map(parse).transpose()?,
-            has_late_penalty: self.late_rule,
+            rule: match self.has_late_penalty() {
+                true => LateRule::On,
+                false => LateRule::Off,
+            },
             percent_per_day: self.late_percent.unwrap_or(course::policy().late_percent),
             max_days: self.late_days.unwrap_or(course::policy().late_days),
             grace: SignedDuration::from_mins(self.grace_minutes.unwrap_or(0).into()),
@@ -169,11 +176,16 @@ impl Settings {
         })
     }
 
+    fn has_late_penalty(&self) -> bool {
+        self.late_rule.unwrap_or(true)
+    }
+
     /// Returns the settings in the form of command-line options.
     pub fn describe(&self) -> String {
         let mut options = Vec::new();
         for (option, value) in self.option_values() {
             match value.as_deref() {
+                Some("off") if option == "--late-rule" => options.push("--no-late-rule".into()),
                 Some(_) if option == "--late-rule" => options.push(option.to_string()),
                 Some(value) if value.contains(' ') => options.push(format!("{option} {value:?}")),
                 Some(value) => options.push(format!("{option} {value}")),
@@ -206,9 +218,10 @@ impl Settings {
 
     fn option_values(&self) -> [(&'static str, Option<String>); 11] {
         let roster = self.roster.as_ref().map(|path| path.display().to_string());
+        let late_rule = self.late_rule.map(|is_on| if is_on { "on" } else { "off" });
         // These have no effect without the rule, and would imply it on a command line.
-        let late_percent = self.late_percent.filter(|_| self.late_rule);
-        let late_days = self.late_days.filter(|_| self.late_rule);
+        let late_percent = self.late_percent.filter(|_| self.has_late_penalty());
+        let late_days = self.late_days.filter(|_| self.has_late_penalty());
         [
             ("--roster", roster),
             ("--column", self.column.clone()),
@@ -216,7 +229,7 @@ impl Settings {
             ("--out-of", self.out_of.map(|n| n.to_string())),
             ("--due", self.due.clone()),
             ("--time-zone", self.time_zone.clone()),
-            ("--late-rule", self.late_rule.then(|| "on".to_string())),
+            ("--late-rule", late_rule.map(String::from)),
             ("--late-percent", late_percent.map(|n| n.to_string())),
             ("--late-days", late_days.map(|n| n.to_string())),
             ("--grace-minutes", self.grace_minutes.map(|n| n.to_string())),

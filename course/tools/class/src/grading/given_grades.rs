@@ -9,7 +9,6 @@ use crate::import::autolab_export::AutolabGradeExport;
 use crate::import::grade_book::{GradeBook, is_same_score};
 use crate::ledger::attempt::Attempt;
 use crate::ledger::attempt_rule::{AttemptRule, is_more};
-use crate::ledger::recorded_lateness::read_stated_lateness;
 use crate::ledger::records::StudentRecord;
 use crate::model::lateness::StatedLateness;
 use crate::model::stable_hash::hash_test_run;
@@ -44,6 +43,9 @@ pub struct GivenGrade {
     /// Whether the points rest on an assumed reading of a doubt.
     #[serde(default)]
     pub has_assumption: bool,
+    /// Whether the points are before Autolab's late penalty and tweak.
+    #[serde(default)]
+    is_before_autolab_total: bool,
     /// The last score that the grade book showed, and those offered for import since. An import may
     /// replace any of them. The list is empty if the grade book has a grade of its own.
     expected_scores: Vec<f64>,
@@ -56,7 +58,7 @@ pub struct GivenGrade {
 struct GradeBasis {
     rules: ClassRules,
     corrections: BTreeSet<Correction>,
-    /// The sum of the adjustment and Autolab's tweak.
+    /// Releases up to f3d1ada0 added Autolab's tweak to this.
     adjustment: f64,
     /// Whether the release that gave the grade asked about an adjustment whose points had changed.
     /// Releases up to 758d7dbd did not.
@@ -78,6 +80,7 @@ impl GivenGrade {
             points,
             expected_scores: [points].into_iter().chain(scaled_grade).collect(),
             has_assumption: false,
+            is_before_autolab_total: false,
             basis: None,
         }
     }
@@ -125,8 +128,21 @@ impl GivenGrades<'_> {
         self.grade_book?.existing_score(student)
     }
 
+    /// Returns a remark for staff if the student's total in Autolab is not the sum of the scores.
+    pub fn describe_autolab_total(&self, student: usize) -> Option<String> {
+        self.autolab_export()?.describe_other_total(student)
+    }
+
     pub fn stated_lateness(&self, student: usize) -> Option<StatedLateness> {
-        read_stated_lateness(self.grade_book?, student, &self.scheme.late_policy)
+        self.grade_book?
+            .stated_lateness(student, &self.scheme.late_policy)
+    }
+
+    /// Returns whether the student's last grade may include Autolab's penalty and tweak, unlike
+    /// today's. Releases up to f3d1ada0 also changed the imported scores to reach that total.
+    pub fn is_autolab_total(&self, student: &str) -> bool {
+        let previous = self.find(student);
+        self.autolab_export().is_some() && previous.is_some_and(|one| !one.is_before_autolab_total)
     }
 
     /// Returns whether an import may have replaced the score that the grade book shows.
@@ -136,11 +152,12 @@ impl GivenGrades<'_> {
     }
 
     /// Returns the score that the grade book has once `grade` is imported. For Autolab, that is the
-    /// sum before its late penalty and tweak.
-    pub fn score_to_import(&self, record: &StudentRecord, grade: &Grade) -> Option<f64> {
-        match record.autolab {
-            Some(formula) => formula.sum_for_total(grade.points?, &self.scheme.late_policy),
-            None => grade.scaled_grade,
+    /// sum of the tests' points.
+    pub fn score_to_import(&self, grade: &Grade) -> Option<f64> {
+        let scaled_grade = grade.scaled_grade?;
+        match self.autolab_export() {
+            Some(_) => Some(grade.test_points()),
+            None => Some(scaled_grade),
         }
     }
 
@@ -166,7 +183,7 @@ impl GivenGrades<'_> {
             Some(existing) => vec![existing],
             None => previous.expected_scores,
         };
-        let score = self.score_to_import(record, grade);
+        let score = self.score_to_import(grade);
         expected_scores.extend(score);
         // An entered grade stands even if an assumption happens to give the same one.
         let equals_assumed_score = record.has_assumption
@@ -181,6 +198,7 @@ impl GivenGrades<'_> {
             points,
             expected_scores,
             has_assumption: record.has_assumption,
+            is_before_autolab_total: self.autolab_export().is_some(),
             basis: (!stays_unreviewed).then(|| self.describe_basis(record)),
         };
         self.students.insert(record.name.clone(), given);
@@ -262,8 +280,7 @@ impl GivenGrades<'_> {
             .find(&record.name)
             .filter(|one| is_more(one.points, points))?;
         let Some(old) = &previous.basis else {
-            let is_explained =
-                self.rules.revision > 0 || !is_more(previous.points + record.tweak(), points);
+            let is_explained = self.rules.revision > 0 || !is_more(previous.points, points);
             return (!is_explained).then_some(previous.points);
         };
         let new = self.describe_basis(record);
@@ -295,7 +312,7 @@ impl GivenGrades<'_> {
         GradeBasis {
             rules: self.rules,
             corrections: Correction::list(record),
-            adjustment: record.adjustment().unwrap_or_default() + record.tweak(),
+            adjustment: record.adjustment().unwrap_or_default(),
             has_reviewed_adjustment: true,
             graded_serial: graded.map(Attempt::serial),
             last_serial: record

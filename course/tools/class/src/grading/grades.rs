@@ -6,7 +6,7 @@ use crate::import::grade_book::GradeBook;
 use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::records::StudentRecord;
-use crate::model::lateness::{LatePolicy, Lateness};
+use crate::model::lateness::{LatePolicy, LateRule, Lateness};
 use crate::settings::Settings;
 use anyhow::{Result, ensure};
 use grade::{GradingResult, Options, Reason, describe_extra_credit};
@@ -44,6 +44,7 @@ impl GradingScheme {
         options: &Options,
         settings: &Settings,
         grade_book: Option<&GradeBook<'_>>,
+        late_policy: LatePolicy,
     ) -> Result<GradingScheme> {
         let tests = options.selected_tests()?;
         let points_with_extra_credit: f64 = tests.iter().map(|(_, points)| points).sum();
@@ -70,7 +71,7 @@ impl GradingScheme {
             scale,
             max_accepted_grade,
             new_column_maximum: chosen_maximum.unwrap_or(full_marks),
-            late_policy: settings.late_policy()?,
+            late_policy,
         })
     }
 
@@ -270,9 +271,8 @@ impl Grade {
         scheme: &GradingScheme,
         notes: &mut Vec<String>,
     ) {
+        let mut points = self.test_points();
         let steps = &mut self.calculation_steps;
-        let results = self.test_results.as_ref();
-        let mut points = round(results.map_or(0.0, GradingResult::total_points));
         if let Some(attempt) = record.graded_attempt() {
             let policy = &scheme.late_policy;
             if let Some(choice) = describe_graded_submission(record, policy) {
@@ -288,7 +288,7 @@ impl Grade {
             ));
             steps.extend(scheme.extra_credit_note.clone());
             let lateness = attempt.lateness();
-            if policy.has_late_penalty && matches!(lateness, Lateness::Days(1..)) {
+            if policy.has_late_penalty() && matches!(lateness, Lateness::Days(1..)) {
                 let percent = round(policy.penalty_percent(lateness));
                 points = round(points * policy.kept_fraction(lateness));
                 let note = format!("{}, which costs {percent}%", attempt.describe_lateness());
@@ -299,13 +299,6 @@ impl Grade {
             }
         } else {
             steps.push("No submission: 0 points".to_string());
-        }
-        let tweak = round(record.tweak());
-        if tweak != 0.0 {
-            points = round((points + tweak).max(0.0));
-            let note = format!("Autolab adds {tweak:+}");
-            steps.push(format!("{note}: {points} points"));
-            notes.push(note);
         }
         if let Some(adjustment) = record.adjustment() {
             points = round((points + adjustment).max(0.0));
@@ -325,8 +318,17 @@ impl Grade {
         {
             steps.push(format!("Capped at the maximum of {max_accepted_grade}"));
         }
+        if scheme.late_policy.rule == LateRule::LeftToAutolab {
+            steps.push("This is before any late penalty, which Autolab applies".to_string());
+        }
         self.points = Some(points);
         self.scaled_grade = Some(scheme.to_grade(points));
+    }
+
+    /// Returns the points before any late penalty or adjustment.
+    pub fn test_points(&self) -> f64 {
+        let results = self.test_results.as_ref();
+        round(results.map_or(0.0, GradingResult::total_points))
     }
 
     /// Returns the name and the points of each test that has points.

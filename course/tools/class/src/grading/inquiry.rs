@@ -42,7 +42,7 @@ type Untested = Box<Attempt>;
 /// What the instructor has to decide.
 pub struct OpenQuestions {
     pub questions: Vec<Question>,
-    /// The subjects of the last question, by the student's name.
+    /// The subjects of the questions about raises and drops, by the student's name.
     pub contradictions: BTreeMap<String, Contradiction>,
 }
 
@@ -92,7 +92,16 @@ impl Inquiry<'_> {
                 }
             }
         }
-        let scheme = self.reviewer.given.scheme;
+        let given = self.reviewer.given;
+        contradicted.sort_by_key(|&(student, _)| student);
+        let records = contradicted
+            .iter()
+            .map(|&(student, found)| (&ledger.records[student], found));
+        questions.extend(Question::about_contradictions(
+            &Vec::from_iter(records),
+            given,
+        ));
+        let scheme = given.scheme;
         let mut contradictions = BTreeMap::new();
         for (student, contradiction) in contradicted {
             let fact = format!(
@@ -104,7 +113,6 @@ impl Inquiry<'_> {
             record.doubt = Some(Doubt::new(fact, []));
             contradictions.insert(record.name.clone(), contradiction);
         }
-        questions.extend(Question::about_contradictions(&contradictions, scheme));
         Ok(OpenQuestions {
             questions,
             contradictions,

@@ -1,11 +1,11 @@
 //! The questions for the instructor. Each is a choice between grades.
 
-use crate::grading::grades::GradingScheme;
+use crate::grading::given_grades::GivenGrades;
 use crate::ledger::corrections_table::{CorrectionsTable, NewLine};
 use crate::ledger::doubt::{Doubt, Reading};
 use crate::ledger::journal::Contradiction;
+use crate::ledger::records::StudentRecord;
 use anyhow::Result;
-use std::collections::BTreeMap;
 
 const MAX_LINE_CHARS: usize = 100;
 
@@ -47,6 +47,27 @@ pub enum Outcome {
 }
 
 impl Answer {
+    fn keeping_entered_grade(
+        record: &StudentRecord,
+        contradiction: Contradiction,
+        given: &GivenGrades<'_>,
+    ) -> Answer {
+        let entered = given.scheme.scale(contradiction.entered_points);
+        let new = given.scheme.to_grade(contradiction.new_points);
+        let mut condition = format!("you keep {entered} instead of the new {new}");
+        if let Some(remark) = given.describe_autolab_total(record.student) {
+            condition += &format!(" ({remark})");
+        }
+        let reading = Reading::about_student(&condition, &record.name)
+            .with_cell("confirmed", contradiction.entered_points);
+        Answer {
+            condition,
+            lines: vec![reading.line],
+            outcomes: vec![(record.name.clone(), Outcome::Grade(entered))],
+            missing_work: None,
+        }
+    }
+
     fn describe_outcomes(&self) -> String {
         let mut clauses = Vec::new();
         let mut ungraded = Vec::new();
@@ -103,37 +124,41 @@ impl Question {
         })
     }
 
-    /// Returns one question for all `contradictions`, if there are any. It has a line for each
-    /// student, which keeps the course system's grade.
+    /// Returns one question for the `contradicted` grades that would rise, and one for those that
+    /// would drop. Each has a line per student, which keeps the course system's grade.
     pub fn about_contradictions(
-        contradictions: &BTreeMap<String, Contradiction>,
-        scheme: &GradingScheme,
-    ) -> Option<Question> {
-        let mut answers = Vec::new();
-        for (name, contradiction) in contradictions {
-            let entered = scheme.scale(contradiction.entered_points);
-            let new = scheme.to_grade(contradiction.new_points);
-            let condition = format!("you keep {entered} instead of the new {new}");
-            let reading = Reading::about_student(&condition, name)
-                .with_cell("confirmed", contradiction.entered_points);
-            answers.push(Answer {
-                condition,
-                lines: vec![reading.line],
-                outcomes: vec![(name.clone(), Outcome::Grade(entered))],
-                missing_work: None,
+        contradicted: &[(&StudentRecord, Contradiction)],
+        given: &GivenGrades<'_>,
+    ) -> Vec<Question> {
+        let mut raises = Vec::new();
+        let mut drops = Vec::new();
+        for (record, contradiction) in contradicted {
+            let answer = Answer::keeping_entered_grade(record, *contradiction, given);
+            if contradiction.is_raise() {
+                raises.push(answer);
+            } else {
+                drops.push(answer);
+            }
+        }
+        let advice = if raises.is_empty() || drops.is_empty() {
+            "Add the line of each grade to keep. To replace the rest, pass --accept-new-grades."
+        } else {
+            "Add the line of each grade to keep. --accept-new-grades raises and lowers the rest."
+        };
+        let mut questions = Vec::new();
+        for (verb, answers) in [("raise", raises), ("lower", drops)] {
+            if answers.is_empty() {
+                continue;
+            }
+            let count = answers.len();
+            let fact = format!("it has grades that this run would {verb} (students: {count})");
+            questions.push(Question {
+                subject: "The course system".to_string(),
+                doubt: Doubt::new(fact, []).with_advice(advice),
+                answers,
             });
         }
-        let fact = format!(
-            "it has grades that this run contradicts (students: {})",
-            answers.len()
-        );
-        let advice =
-            "Add the line of each grade to keep. To replace the rest, pass --accept-new-grades.";
-        (!answers.is_empty()).then(|| Question {
-            subject: "The course system".to_string(),
-            doubt: Doubt::new(fact, []).with_advice(advice),
-            answers,
-        })
+        questions
     }
 }
 
@@ -184,7 +209,7 @@ pub fn format_questions(questions: &[Question], table: &CorrectionsTable) -> Res
 }
 
 /// Breaks `sentence` into lines at spaces. The first line starts with `indent`.
-fn wrap_sentence(indent: &str, sentence: &str) -> Vec<String> {
+pub fn wrap_sentence(indent: &str, sentence: &str) -> Vec<String> {
     let options = textwrap::Options::new(MAX_LINE_CHARS)
         .initial_indent(indent)
         .subsequent_indent(CONTINUATION_INDENT)

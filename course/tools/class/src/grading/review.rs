@@ -199,7 +199,7 @@ impl GradeReview<'_> {
 
     /// Returns the reading in which the student ends up with these `points`.
     fn adjusting_to(&self, condition: &str, points: f64) -> Reading {
-        let adjustment = round(points - self.unadjusted_points() - self.record.tweak());
+        let adjustment = round(points - self.unadjusted_points());
         self.reading(condition)
             .with_cell("adjustment", adjustment)
             .with_cell("confirmed", round(points))

@@ -4,6 +4,7 @@
 //! `Last name`, `Section` and `Lecture`. The time is that of the student's latest submission.
 
 use crate::import::autolab_table::find_time_and_total_columns;
+use crate::import::grade_book::is_same_score;
 use crate::import::roster::Roster;
 use crate::model::identifier::{Kind, normalize_id, normalize_name};
 use crate::model::lateness::parse_time_with_offset;
@@ -50,15 +51,6 @@ impl<'a> AutolabGradeExport<'a> {
         is_in_place.then(|| names.iter().map(|name| name.trim().to_string()).collect())
     }
 
-    /// Returns the problems in no particular order, if columns were moved but seem to be complete.
-    fn moved_problems(&self) -> Option<Vec<String>> {
-        let mut names = Vec::from_iter(self.header.iter().map(|name| name.trim().to_string()));
-        names.retain(|name| is_problem_header(name));
-        let mut fixed = FIXED_HEADERS.split(' ');
-        let is_complete = fixed.all(|name| find_column(self.header, name).is_some());
-        (is_complete && !names.is_empty()).then_some(names)
-    }
-
     pub fn has_submission(&self, student: usize) -> bool {
         !self.cell(student, self.time_column).is_empty()
     }
@@ -79,11 +71,30 @@ impl<'a> AutolabGradeExport<'a> {
         parse_number(self.cell(student, self.header.iter().position(is_problem)?))
     }
 
-    /// Returns the sum of the student's scores, and the total after Autolab's penalties and tweaks.
-    pub fn points_before_and_after_penalty(&self, student: usize) -> Option<(f64, f64)> {
-        let problems = self.problems().or_else(|| self.moved_problems())?;
-        let scores = problems.iter().filter_map(|name| self.score(student, name));
-        Some((scores.sum(), self.total(student)?))
+    /// Returns the sum of the student's scores. If columns were moved, every column that Autolab
+    /// does not always have is taken for a problem.
+    pub fn sum_of_scores(&self, student: usize) -> f64 {
+        let names = self.problems().unwrap_or_else(|| self.header.to_vec());
+        let problems = names.iter().filter(|name| is_problem_header(name));
+        let scores = problems.filter_map(|name| self.score(student, name.trim()));
+        scores.fold(0.0, |sum, score| sum + score)
+    }
+
+    /// Returns the student's total if it is not the sum of the scores. The export does not say
+    /// whether a late penalty or a tweak is the cause.
+    pub fn find_other_total(&self, student: usize) -> Option<f64> {
+        let total = self.total(student)?;
+        (!is_same_score(total, self.sum_of_scores(student))).then_some(total)
+    }
+
+    /// Returns a remark for staff if the student's total is not the sum of the scores.
+    pub fn describe_other_total(&self, student: usize) -> Option<String> {
+        let to_hundredths = |points: f64| (points * 100.0).round() / 100.0;
+        let total = to_hundredths(self.find_other_total(student)?);
+        let sum = to_hundredths(self.sum_of_scores(student));
+        Some(format!(
+            "Autolab's total is {total} for scores of {sum}, so check its tweak and late penalty"
+        ))
     }
 
     pub fn total(&self, student: usize) -> Option<f64> {

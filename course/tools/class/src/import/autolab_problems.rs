@@ -72,7 +72,6 @@ impl AutolabProblems {
                 lines.push("Autolab may expect another order, with x10 before x2.".into());
             }
             lines.push("To check that, pass Autolab's unedited grade export as --roster.".into());
-            lines.push("Only an export with all its columns shows extensions and tweaks.".into());
         }
         let kept_count = self.all.len().saturating_sub(self.graded.len());
         if kept_count > 0 {

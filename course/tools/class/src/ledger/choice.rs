@@ -6,7 +6,7 @@ use crate::ledger::corrections::describe_correction_line;
 use crate::ledger::doubt::Doubt;
 use crate::ledger::repeats::{find_original, is_new_since};
 use crate::model::indexes_where;
-use crate::model::lateness::{LatePolicy, Lateness};
+use crate::model::lateness::{LatePolicy, LateRule, Lateness};
 use crate::model::lms;
 use crate::model::submission::Contents;
 use handin::Solution;
@@ -93,10 +93,10 @@ impl UploadChooser<'_> {
 
     /// Returns a doubt if late penalties apply and the days late of attempt `index` are unknown.
     pub fn check_penalty_is_known(&self, index: usize) -> Result<(), Doubt> {
-        if !self.policy.has_late_penalty {
-            return Ok(());
+        match self.policy.rule {
+            LateRule::On => self.check_lateness_is_known(index),
+            LateRule::WithoutDeadline | LateRule::Off | LateRule::LeftToAutolab => Ok(()),
         }
-        self.check_lateness_is_known(index)
     }
 
     fn check_lateness_is_known(&self, index: usize) -> Result<(), Doubt> {

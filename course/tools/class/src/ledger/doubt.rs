@@ -172,7 +172,7 @@ impl Doubt {
             return Doubt::new(fact, readings);
         }
 
-        let last_accepted = if policy.has_late_penalty {
+        let last_accepted = if policy.has_late_penalty() {
             policy.max_days
         } else {
             0

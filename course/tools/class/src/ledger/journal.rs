@@ -65,6 +65,12 @@ pub struct Contradiction {
     pub new_points: f64,
 }
 
+impl Contradiction {
+    pub fn is_raise(self) -> bool {
+        self.new_points > self.entered_points
+    }
+}
+
 /// The journal's record of a student on the roster.
 #[derive(Clone, Serialize, Deserialize)]
 struct RosterEntry {

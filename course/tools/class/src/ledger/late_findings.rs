@@ -314,7 +314,7 @@ impl LatenessFinder<'_> {
         let is_covered = if *upload.system == lms::MOODLE {
             upload.identity.first_run <= self.data.roster_current_until_runs[self.student]
         } else {
-            [&lms::AUTOLAB, &lms::GRADESCOPE].contains(&upload.system)
+            *upload.system == lms::GRADESCOPE
         };
         if is_covered && self.stated.is_some() {
             return self.stated;

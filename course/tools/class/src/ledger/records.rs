@@ -3,7 +3,7 @@
 //! Every fact has a source that the instructor can check. If a fact that affects a grade is unknown
 //! or ambiguous, the ledger records a [`Doubt`].
 
-use crate::import::grade_book::{ExistingGrade, is_same_score};
+use crate::import::grade_book::ExistingGrade;
 use crate::import::matching::AuthorClaim;
 use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::AttemptRule;
@@ -16,11 +16,10 @@ use crate::ledger::doubt::{Doubt, Reading};
 use crate::ledger::journal::Journal;
 use crate::ledger::late_findings::LatenessFinder;
 use crate::ledger::ownership::Ownership;
-use crate::ledger::recorded_lateness::{AutolabFormula, read_stated_lateness};
 use crate::ledger::repeats::rule_out_uploads_without_solution;
 use crate::ledger::staff_commits::Staff;
 use crate::model::Index;
-use crate::model::lateness::{Lateness, LatenessFinding};
+use crate::model::lateness::{LateRule, Lateness, LatenessFinding};
 use crate::model::lms;
 use crate::model::submission::Submission;
 use handin::Solution;
@@ -64,8 +63,6 @@ pub struct StudentRecord {
     pub doubt: Option<Doubt>,
     /// Whether the record assumes the first reading of a doubt, because all give the same grade.
     pub has_assumption: bool,
-    /// `None` unless the roster is Autolab's grade export.
-    pub autolab: Option<AutolabFormula>,
     pub corrections: StudentCorrections,
 }
 
@@ -101,14 +98,8 @@ impl StudentRecord {
         attempts.any(|attempt| !unsubmitted.contains(&attempt.decision))
     }
 
-    /// Returns the adjustment, unless it only repeats the tweak in Autolab.
     pub fn adjustment(&self) -> Option<f64> {
-        let points = self.corrections.adjustment.as_ref()?.value;
-        (self.tweak() == 0.0 || !is_same_score(points, self.tweak())).then_some(points)
-    }
-
-    pub fn tweak(&self) -> f64 {
-        self.autolab.map_or(0.0, |formula| formula.tweak)
+        Some(self.corrections.adjustment.as_ref()?.value)
     }
 
     fn would_get_grade(&self) -> bool {
@@ -251,7 +242,7 @@ impl LedgerBuilder<'_> {
             extension: corrections.extension.as_ref(),
             days_late: self.list_days_late(student),
             student,
-            stated: grade_book.and_then(|book| read_stated_lateness(book, student, policy)),
+            stated: grade_book.and_then(|book| book.stated_lateness(student, policy)),
             instructors_choice,
         };
         lateness_finder.set_lateness(&mut attempts, journal);
@@ -285,9 +276,6 @@ impl LedgerBuilder<'_> {
             student,
             has_assumption: false,
             untested: choice.untested.map(|index| attempts[index].clone()),
-            autolab: grade_book.and_then(|book| {
-                AutolabFormula::read(book, student, &attempts, &corrections, policy)
-            }),
             name: member.name.clone(),
             emails: member.emails.clone(),
             is_chosen_by_instructor: instructors_choice.is_some(),
@@ -468,13 +456,13 @@ impl LedgerBuilder<'_> {
     fn list_notices(&self, records: &[StudentRecord]) -> Vec<String> {
         let mut notices = self.corrections.notices.clone();
         let mut add_notice = |line: usize, text: &str| notices.insert((line, text.to_string()));
-        let lateness_matters =
-            self.data.policy.has_late_penalty || self.options.rule == Some(AttemptRule::OnTime);
+        let lateness_matters = self.data.policy.rule != LateRule::Off
+            || self.options.rule == Some(AttemptRule::OnTime);
         if !lateness_matters {
             for line in &self.corrections.days_late {
                 add_notice(
                     line.days.line,
-                    "its \"days late\" costs nothing without --late-rule",
+                    "its \"days late\" costs nothing with --no-late-rule",
                 );
             }
         }
@@ -483,7 +471,7 @@ impl LedgerBuilder<'_> {
             if let Some(extension) = corrections.extension.as_ref().filter(|_| !lateness_matters) {
                 add_notice(
                     extension.line,
-                    "its \"extension\" changes nothing without --late-rule",
+                    "its \"extension\" changes nothing with --no-late-rule",
                 );
             }
             let Some(source) = &record.excused_by else {

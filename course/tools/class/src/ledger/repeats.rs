@@ -3,7 +3,7 @@
 
 use crate::ledger::attempt::{Attempt, Decision};
 use crate::model::indexes_where;
-use crate::model::lateness::{LatePolicy, Lateness};
+use crate::model::lateness::{LatePolicy, LateRule, Lateness};
 use crate::model::submission::Contents;
 
 /// Rules out each upload without a solution, unless the student has no other kind. The `attempts`
@@ -48,7 +48,7 @@ pub fn find_original(attempts: &[Attempt], index: usize, policy: &LatePolicy) ->
     }
 
     let lateness = attempt.lateness();
-    let may_be_late = policy.has_late_penalty && lateness != Lateness::ON_TIME;
+    let may_be_late = policy.rule == LateRule::On && lateness != Lateness::ON_TIME;
     if !lateness.is_late() && !may_be_late {
         return index;
     }

@@ -5,7 +5,7 @@ use crate::ledger::attempt::{Attempt, Decision};
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::corrections::describe_correction_line;
 use crate::ledger::records::{Ledger, StudentRecord};
-use crate::model::lateness::{LatePolicy, Lateness, format_time};
+use crate::model::lateness::{LatePolicy, LateRule, Lateness, format_time};
 use crate::model::lms::COURSE_SYSTEMS;
 use crate::model::submission::{Submission, relative_path};
 use crate::tables::reader::Row;
@@ -168,6 +168,10 @@ pub fn format_summary(
     let mut lines = Vec::new();
     if let Some(deadline) = policy.describe_deadline() {
         lines.push(format!("Deadline: {deadline}"));
+    }
+    lines.push(format!("Late policy: {}", policy.describe_penalty()));
+    if policy.rule == LateRule::WithoutDeadline {
+        lines.push("  Nothing shows which submissions are late, because there is no --due.".into());
     }
     lines.push(format!("Students: {}", ledger.records.len()));
     for system in &COURSE_SYSTEMS {

@@ -102,6 +102,18 @@ impl TimeLimits {
     }
 }
 
+/// Whether a run deducts points for lateness.
+#[derive(Clone, Copy, PartialEq)]
+pub enum LateRule {
+    /// It does, and it asks about an upload that may be late.
+    On,
+    /// It does so only for uploads that a correction makes late, because nothing else shows that.
+    WithoutDeadline,
+    Off,
+    /// Autolab deducts them, and only Autolab knows its extensions, grace days and percentage.
+    LeftToAutolab,
+}
+
 /// The course's deadline, and whether missing it costs points.
 #[derive(Clone)]
 pub struct LatePolicy {
@@ -110,7 +122,7 @@ pub struct LatePolicy {
     pub is_zone_assumed: bool,
     /// The last second that is on time.
     pub deadline: Option<ZonedDateTime>,
-    pub has_late_penalty: bool,
+    pub rule: LateRule,
     /// The percentage of its points that a submission loses for each day that it is late.
     pub percent_per_day: f64,
     /// A submission that is more than this many days late is not accepted.
@@ -120,12 +132,16 @@ pub struct LatePolicy {
 }
 
 impl LatePolicy {
+    pub fn has_late_penalty(&self) -> bool {
+        matches!(self.rule, LateRule::On | LateRule::WithoutDeadline)
+    }
+
     pub fn time_limits(&self) -> TimeLimits {
         let deadline = self.deadline.as_ref();
         TimeLimits {
             deadline_unix_seconds: deadline.map(|time| time.timestamp().as_second()),
             grace_minutes: self.grace.as_mins(),
-            max_days: self.has_late_penalty.then_some(self.max_days),
+            max_days: self.has_late_penalty().then_some(self.max_days),
         }
     }
 
@@ -133,9 +149,14 @@ impl LatePolicy {
     pub fn with_time_limits(&self, limits: TimeLimits) -> LatePolicy {
         let seconds = limits.deadline_unix_seconds;
         let deadline = seconds.and_then(|seconds| Timestamp::from_second(seconds).ok());
+        let rule = match (self.rule, limits.max_days) {
+            (LateRule::LeftToAutolab, _) => LateRule::LeftToAutolab,
+            (_, Some(_)) => LateRule::On,
+            (_, None) => LateRule::Off,
+        };
         LatePolicy {
             deadline: deadline.map(|time| time.to_zoned_datetime(self.zone.clone())),
-            has_late_penalty: limits.max_days.is_some(),
+            rule,
             max_days: limits.max_days.unwrap_or(self.max_days),
             grace: SignedDuration::from_mins(limits.grace_minutes),
             ..self.clone()
@@ -174,7 +195,7 @@ impl LatePolicy {
 
     /// Returns whether this policy refuses a submission.
     pub fn is_too_late(&self, lateness: Lateness) -> bool {
-        self.has_late_penalty && matches!(lateness, Lateness::Days(days) if days > self.max_days)
+        self.has_late_penalty() && matches!(lateness, Lateness::Days(days) if days > self.max_days)
     }
 
     /// Returns the percentage of its points that a submission loses. If the days are unknown, this
@@ -182,7 +203,7 @@ impl LatePolicy {
     pub fn penalty_percent(&self, lateness: Lateness) -> f64 {
         match lateness {
             _ if self.is_too_late(lateness) => 100.0,
-            Lateness::Days(days) if self.has_late_penalty => {
+            Lateness::Days(days) if self.has_late_penalty() => {
                 (self.percent_per_day * f64::from(days)).min(100.0)
             }
             _ => 0.0,
@@ -192,6 +213,22 @@ impl LatePolicy {
     /// Returns the fraction of its points that a submission keeps, or the most that it can keep.
     pub fn kept_fraction(&self, lateness: Lateness) -> f64 {
         1.0 - self.penalty_percent(lateness) / 100.0
+    }
+
+    /// Returns what lateness costs, in whole sentences.
+    pub fn describe_penalty(&self) -> String {
+        let text = match (self.rule, Lateness::Days(self.max_days)) {
+            (LateRule::Off, _) => "None, so lateness costs nothing. To apply it, pass --late-rule.",
+            (LateRule::LeftToAutolab, _) => {
+                "Autolab applies its own. All points here are before its penalties and tweaks."
+            }
+            (_, Lateness::ON_TIME) => "A late submission is not accepted.",
+            (_, limit) => &format!(
+                "{}% a day. A submission that is more than {limit} is not accepted.",
+                self.percent_per_day
+            ),
+        };
+        text.to_string()
     }
 
     /// Returns the deadline with the name of its zone.

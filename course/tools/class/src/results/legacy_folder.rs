@@ -40,10 +40,10 @@ pub fn check_legacy_options_are_repeated(
     let mut needs = Vec::new();
     let mut reasons = scores.iter().filter_map(|row| row.last());
     if reasons.any(|reason| reason.contains(LATE_PENALTY_PHRASE))
-        && !settings.late_rule
-        && !arguments.forgets("late-rule")
+        && settings.late_rule == Some(false)
+        && !arguments.no_late_rule
     {
-        needs.push("--late-rule and any --due (or --forget late-rule)");
+        needs.push("--late-rule and any --due (or --no-late-rule)");
     }
     let uses_grade_book = !grade_book.is_empty() && !arguments.forgets("roster");
     if uses_grade_book && settings.roster.is_none() {

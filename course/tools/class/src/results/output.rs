@@ -6,7 +6,7 @@ use crate::grading::test_results::TestResults;
 use crate::import::grade_book::{ExistingGrade, GradeBook};
 use crate::ledger::corrections_table::CorrectionsTable;
 use crate::ledger::records::{Ledger, StudentRecord};
-use crate::results::autolab_import::AutolabImport;
+use crate::results::autolab_import::{AutolabCheck, AutolabImport};
 use crate::results::folder::{
     AUTOLAB_FILE, GRADE_BOOK_FILE, ResultsFolder, SCORES_FILE, WORKBOOK_FILE, feedback_file_name,
 };
@@ -167,6 +167,14 @@ impl OutputWriter<'_> {
             csv: book.to_partial_csv(&self.assignment, self.scheme.new_column_maximum, &values)?,
             students,
         }))
+    }
+
+    pub fn list_autolab_checks(&self, grades: &[Grade]) -> Vec<AutolabCheck> {
+        let max_points = self.scheme.points_with_extra_credit;
+        match &self.autolab {
+            Some(autolab) => autolab.list_checks(self.ledger, grades, max_points),
+            None => Vec::new(),
+        }
     }
 
     /// Returns whether the course system may lack a grade that no file to import can give it.

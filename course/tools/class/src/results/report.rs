@@ -6,7 +6,7 @@ use crate::grading::grades::{BUILD_STAGE, Grade, GradingScheme, HANDOUT_REQUEST,
 use crate::ledger::corrections_table::CORRECTIONS_FILE;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::ledger::view::to_terminal_lines;
-use crate::model::lateness::Lateness;
+use crate::model::lateness::LateRule;
 use crate::results::folder::{REPORT_FILE, feedback_file_name};
 use crate::results::output::OutputWriter;
 use crate::tables::reader::Row;
@@ -95,6 +95,7 @@ impl Report {
         let mut sections = vec![
             open_questions(&output.question_lines),
             ignored_edits_section(output),
+            autolab_checks_section(output, grades),
             notes_section(output, grades),
             needs_review_section(grades),
             overview_section(output, &summary),
@@ -223,6 +224,14 @@ fn notes_section(output: &OutputWriter<'_>, grades: &[Grade]) -> Section {
             "the deadline is in this machine's zone unless you pass --time-zone",
         );
     }
+    let mut attempts = output.ledger.records.iter().flat_map(|one| &one.attempts);
+    if policy.rule == LateRule::WithoutDeadline && attempts.any(|one| one.submission.time.is_some())
+    {
+        add(
+            "The class",
+            "the uploads' times cost no points until you pass --due",
+        );
+    }
     for grade in grades {
         for note in &grade.notes {
             add(&grade.student, note);
@@ -235,6 +244,18 @@ fn notes_section(output: &OutputWriter<'_>, grades: &[Grade]) -> Section {
         );
     }
     Section::new("Notes", &["about", "note"], rows)
+}
+
+fn autolab_checks_section(output: &OutputWriter<'_>, grades: &[Grade]) -> Section {
+    let checks = output.list_autolab_checks(grades).into_iter();
+    let rows = checks.map(|one| vec![Cell::Text(one.student), Cell::Text(one.advice)]);
+    Section {
+        title: "Check in Autolab",
+        rows: rows.collect(),
+        is_urgent: true,
+        is_html_only: true,
+        ..Section::default()
+    }
 }
 
 fn ignored_edits_section(output: &OutputWriter<'_>) -> Section {
@@ -255,17 +276,6 @@ fn overview_section(output: &OutputWriter<'_>, summary: &str) -> Section {
     let deadline = policy.describe_deadline().unwrap_or_else(|| {
         "None was given with --due, so only the course system's marks show lateness.".to_string()
     });
-    let penalty = if policy.has_late_penalty {
-        match Lateness::Days(policy.max_days) {
-            Lateness::ON_TIME => "A late submission is not accepted.".to_string(),
-            limit => format!(
-                "{}% a day. A submission that is more than {limit} is not accepted.",
-                policy.percent_per_day
-            ),
-        }
-    } else {
-        "None, because the run had no --late-rule.".to_string()
-    };
     let mut points = format!("Full marks are {} points.", scheme.full_marks);
     let extra_credit = round(scheme.points_with_extra_credit - scheme.full_marks);
     if extra_credit > 0.0 {
@@ -281,7 +291,7 @@ fn overview_section(output: &OutputWriter<'_>, summary: &str) -> Section {
         ("Results", summary.to_string()),
         ("Release", describe_releases(output)),
         ("Deadline", deadline),
-        ("Late penalty", penalty),
+        ("Late policy", policy.describe_penalty()),
         ("Points", points),
         ("Scale", scale),
         ("Grade book", output.describe_import_file()),

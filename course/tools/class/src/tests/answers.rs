@@ -108,13 +108,13 @@ fn a_line_without_an_effect_gets_a_notice() {
             "because line 3 replaces it",
         ),
         ("Ben Cole,,,,,1\nBen Cole,,,,yes", "excuses Ben Cole"),
-        ("Ben Cole,,1", "without --late-rule"),
-        ("Ben Cole,,,1", "without --late-rule"),
+        ("Ben Cole,,1", "with --no-late-rule"),
+        ("Ben Cole,,,1", "with --no-late-rule"),
         (",,,,,,Well done", "no student gets"),
     ] {
         let class = class_with_two_versions();
         class.write_corrections(format!("{header}\n{lines}\n"));
-        let (output, _) = class.try_run("");
+        let (output, _) = class.try_run("--no-late-rule");
         let (_, notices) = output.split_once("Check these edits:\n").unwrap();
         assert!(
             notices.starts_with("  corrections.csv line 2: "),

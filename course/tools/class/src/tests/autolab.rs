@@ -1,18 +1,18 @@
 //! The round trip with Autolab: its grade export comes in, and its import file goes out.
 
 use super::evenings::world::{DAY, HOUR};
+use super::printed_questions::parse_questions;
 use super::{TestClass, assert_contains, pack};
 use crate::course::tests_of;
 use crate::model::lateness::parse_deadline;
 use grade::lab::LabPart;
 use jiff::SignedDuration;
 use jiff::tz::TimeZone;
-use serde_json::{Map, json};
+use serde_json::{Map, Value, json};
 
 const PROBLEMS: [&str; 2] = ["01 initial election", "02 election after network failure"];
 
 const DUE_ARGS: &str = "--due '2026-12-01 23:59' --time-zone America/New_York";
-const LATE_RULE_ARGS: &str = "--due '2026-12-01 23:59' --time-zone America/New_York --late-rule";
 
 /// Formats a time that is `seconds` after the deadline as Autolab exports it.
 fn export_time(seconds: i64) -> String {
@@ -52,12 +52,37 @@ fn submit(class: &TestClass, login: &str, version: u32, [first, second]: [f64; 2
     submit_file(class, &file, &[(PROBLEMS[0], first), (PROBLEMS[1], second)]);
 }
 
-/// Asserts that `output` has a warning that contains `phrase`, and that the next line lists exactly
-/// these `names`.
+/// Returns the entries under "Check in Autolab", each on one line.
+fn list_checks(output: &str) -> Vec<String> {
+    let (_, text) = output.split_once("Check in Autolab:\n").unwrap_or_default();
+    let text = text.replace("\n      ", " ");
+    let entries = text.lines().map_while(|line| line.strip_prefix("  "));
+    entries.map(String::from).collect()
+}
+
+/// Asserts that there is one check for each of the `phrases`, which contains it.
 #[track_caller]
-fn assert_caveat(output: &str, phrase: &str, names: &str) {
-    let mut lines = output.lines().skip_while(|line| !line.contains(phrase));
-    assert_eq!(lines.nth(1).map(str::trim), Some(names), "{output}");
+pub(super) fn assert_checks(output: &str, phrases: &[&str]) {
+    let checks = list_checks(output);
+    assert_eq!(checks.len(), phrases.len(), "{checks:#?}");
+    for (check, phrase) in checks.iter().zip(phrases) {
+        assert_contains(check, phrase);
+    }
+}
+
+/// Makes the roster an export with one student, who submitted `seconds` after the deadline.
+fn write_one_row(class: &TestClass, seconds: i64, total: f64, [first, second]: [f64; 2]) {
+    let time = export_time(seconds);
+    let row = format!("{time},a@x.edu,{total},{first},{second},a,Doe,A,1\n");
+    class.write("roster.csv", export_header(&PROBLEMS) + &row);
+}
+
+/// Returns a class with that export, in which the student's upload passes both tests.
+fn create_class_of_one(seconds: i64, total: f64, scores: [f64; 2]) -> TestClass {
+    let class = TestClass::new("");
+    write_one_row(&class, seconds, total, scores);
+    submit(&class, "a", 1, [5.0, 5.0]);
+    class
 }
 
 fn write_corrections(class: &TestClass, lines: &str) {
@@ -70,7 +95,7 @@ fn write_corrections(class: &TestClass, lines: &str) {
 }
 
 #[test]
-fn the_imported_scores_leave_the_penalty_to_autolab_and_make_up_for_any_difference() {
+fn the_import_has_raw_points_and_staff_get_a_list_of_what_it_omits() {
     let students = [
         ("a", Some(-HOUR)),
         ("b", Some(HOUR)),
@@ -90,31 +115,57 @@ fn the_imported_scores_leave_the_penalty_to_autolab_and_make_up_for_any_differen
         "h/raft.rs",
         &[(PROBLEMS[0], 5.0), (PROBLEMS[1], 5.0)],
     );
-    write_corrections(&class, "c,1\nd,-7.5\nf,2\nh,,,,2\n");
-    let output = class.run(LATE_RULE_ARGS).unwrap();
-    assert_eq!(class.points(), ["10", "9", "9", "2.5", "0", "2", "", "8"]);
-    // Autolab deducts 10% from b's row and 20% from c's, and takes h's to be on time.
+    write_corrections(&class, "b,,,1\nc,1\nd,-7.5\nf,2\nh,,,,2\n");
+    let output = class.run(DUE_ARGS).unwrap();
+    assert_contains(&output, "Late policy: Autolab applies its own.");
+    assert_eq!(
+        class.points(),
+        ["10", "10", "11", "2.5", "10", "2", "", "10"]
+    );
     assert_eq!(
         class.read_result("autolab.csv"),
-        "a@x.edu,5,5\nb@x.edu,5,5\nc@x.edu,5,6.25\nd@x.edu,2.5,0\n\
-         e@x.edu,0,0\nf@x.edu,0,2\nh@x.edu,5,3\n"
+        "a@x.edu,5,5\nb@x.edu,5,5\nc@x.edu,5,5\nd@x.edu,5,5\n\
+         e@x.edu,5,5\nf@x.edu,0,0\nh@x.edu,5,5\n"
     );
     assert_contains(&output, "\"Bulk import grades\": ");
     assert_contains(&output, "results/autolab.csv\n");
-    assert_caveat(&output, "include an adjustment", "c Doe; d Doe; f Doe");
-    assert_caveat(&output, "The scores were changed", "c Doe; e Doe; h Doe");
+    assert_checks(
+        &output,
+        &[
+            "b Doe: the import omits the correction of the lateness",
+            "c Doe: the import omits the adjustment of +1",
+            "d Doe: the import omits the adjustment of -7.5",
+            "f Doe: the import omits the adjustment of +2",
+            "h Doe: h (2 days late) counts, but Autolab has no late submission",
+        ],
+    );
+    assert_contains(&class.read_result("report.html"), "adjustment of -7.5");
+    assert_contains(&class.read_result("e Doe.txt"), "before any late penalty");
 }
 
 #[test]
-fn without_the_late_rule_only_autolab_deducts() {
-    let class = create_class(&PROBLEMS, &[("a", Some(-HOUR)), ("b", Some(HOUR))]);
-    submit(&class, "a", 1, [5.0, 0.0]);
-    submit(&class, "b", 1, [5.0, 0.0]);
-    write_corrections(&class, "a,5\nb,5\n");
-    let output = class.run(DUE_ARGS).unwrap();
-    let file = class.read_result("autolab.csv");
-    assert_eq!(file, "a@x.edu,5,5\nb@x.edu,5,5\n");
-    assert_caveat(&output, "also scales the adjustment", "b Doe");
+fn the_import_has_raw_points_without_an_export_too() {
+    let class = TestClass::new("");
+    submit(&class, "a", 1, [5.0, 5.0]);
+    write_corrections(&class, "a@x.edu,,,,2\n");
+    let output = class.run("").unwrap();
+    assert_eq!(class.points(), ["8"]);
+    assert_eq!(class.read_result("autolab.csv"), "a@x.edu,5,5\n");
+    assert_checks(&output, &["(2 days late), so make sure that Autolab has"]);
+}
+
+#[test]
+fn an_adjustment_stays_open_until_autolabs_total_differs_from_the_sum() {
+    let class = create_class_of_one(-HOUR, 10.0, [5.0, 5.0]);
+    write_corrections(&class, "a,-2\n");
+    assert_contains(&class.run(DUE_ARGS).unwrap(), "some grades are open");
+    write_one_row(&class, -HOUR, 8.0, [5.0, 5.0]);
+    assert_contains(&class.run("").unwrap(), "Nothing new to import");
+    assert_eq!(class.points(), ["8"]);
+
+    // Staff have also lowered a score by hand.
+    write_one_row(&class, -HOUR, 6.0, [5.0, 3.0]);
+    assert_checks(&class.run("").unwrap(), &["total is 6 for scores of 8"]);
 }
 
 #[test]
@@ -191,52 +242,79 @@ fn the_time_belongs_to_the_highest_version() {
     let class = create_class(&PROBLEMS, &[("a", Some(4 * DAY + HOUR))]);
     submit(&class, "a", 9, [5.0, 0.0]);
     submit(&class, "a", 10, [5.0, 5.0]);
-    class.run_expecting_question(LATE_RULE_ARGS, "_9_raft.rs is possibly late");
+    let class = class.after_listing(&format!("{DUE_ARGS} --attempt latest"));
     assert_eq!(class.days_late(), ["5", "unknown", "unknown"]);
-    assert!(!class.path("results/autolab.csv").exists());
+    // Autolab accepted version 10, so the student has an extension.
+    class.run_expecting_points("", &["10"]);
 
-    class.write_corrections("file,days late\na@x.edu_9_raft.rs,0\n");
-    let output = class.run("--attempt latest").unwrap();
-    assert_eq!(class.points(), ["5"]);
-    // Autolab deducts 50%, because version 10 is five days late.
-    assert_eq!(class.read_result("autolab.csv"), "a@x.edu,5,5\n");
-    assert_caveat(&output, "not of the graded one", "a Doe");
+    class.write_corrections("file,counts\na@x.edu_9_raft.rs,yes\n");
+    let output = class.run("").unwrap();
+    assert_eq!(class.read_result("autolab.csv"), "a@x.edu,5,0\n");
+    assert_checks(&output, &["the late penalty of its latest submission"]);
 }
 
 #[test]
-fn autolabs_extensions_and_tweaks_count_once() {
-    // Autolab's total is for scores of 5 and 5.
-    for (seconds_late, total, correction, points, scores) in [
-        (-HOUR, 9, "", "9", "5,5"),
+fn right_scores_stay_whatever_autolabs_total_is() {
+    for (seconds_late, total, is_listed) in [
+        (-HOUR, 9.0, false),
         // Autolab's form has dropped the deadline's seconds.
-        (-29, 9, "", "10", "5,6.111111"),
-        (DAY - 29, 8, "", "9", "5,6.25"),
-        (-29, 10, "", "10", "5,5"),
-        (-HOUR, 0, "", "0", "5,5"),
-        (-HOUR, 12, "a,2", "12", "5,5"),
-        (-HOUR, 12, "a,-1", "11", "5,4"),
-        (4 * DAY + HOUR, 10, "", "10", "5,5"),
-        (DAY + HOUR, 9, "a,,,1", "9", "5,5"),
-        (DAY + HOUR, 8, "a,,,2", "10", "5,7.5"),
+        (-29, 9.0, false),
+        (4 * DAY + HOUR, 10.0, false),
+        (DAY + HOUR, 6.0, false),
+        (DAY + HOUR, 0.0, true),
+        (-HOUR, 20.0, true),
     ] {
-        let row = format!(
-            "{},a@x.edu,{total},5,5,a,Doe,A,1\n",
-            export_time(seconds_late)
-        );
-        let class = TestClass::new(&(export_header(&PROBLEMS) + &row));
-        submit(&class, "a", 1, [5.0, 5.0]);
-        write_corrections(&class, correction);
-        class.run_expecting_points(LATE_RULE_ARGS, &[points]);
+        let class = create_class_of_one(seconds_late, total, [5.0, 5.0]);
+        let output = class.run(DUE_ARGS).unwrap();
+        assert_eq!(class.points(), ["10"]);
+        assert_eq!(class.read_result("autolab.csv"), "a@x.edu,5,5\n");
+        assert_contains(&output, "Nothing new to import");
         assert_eq!(
-            class.read_result("autolab.csv"),
-            format!("a@x.edu,{scores}\n")
+            list_checks(&output).len(),
+            usize::from(is_listed),
+            "{total}"
         );
     }
 }
 
 #[test]
-fn an_export_with_moved_columns_keeps_its_extensions() {
-    let row = format!("{},a@x.edu,10,5,5,a,Doe,1,1", export_time(HOUR));
+fn a_zero_for_correct_work_is_a_question_however_late_the_work_seems() {
+    for args in ["", "--late-rule", "--late-percent 100", "--no-late-rule"] {
+        let class = create_class_of_one(4 * DAY - HOUR, 0.0, [0.0, 0.0]);
+        let args = format!("{DUE_ARGS} {args}");
+        let output = class.run_expecting_question(&args, "keep 0 instead of the new 10,");
+        assert!(!output.contains("Nothing new to import"));
+        class.run_expecting_points("--accept-new-grades", &["10"]);
+        assert_eq!(class.read_result("imports/1-autolab.csv"), "a@x.edu,5,5\n");
+    }
+}
+
+#[test]
+fn changed_scores_are_listed_if_the_total_is_not_their_sum() {
+    for (seconds_late, total, scores, remark) in [
+        // A tweak made up for a failed job.
+        (-HOUR, 10.0, [0.0, 0.0], "total is 10 for scores of 0"),
+        // Autolab deducts 20% a day, and the rubric 10%.
+        (DAY + HOUR, 3.0, [5.0, 0.0], "total is 3 for scores of 5"),
+    ] {
+        let class = create_class_of_one(seconds_late, total, scores);
+        class.run_expecting_question(DUE_ARGS, remark);
+        let output = class.run("--accept-new-grades").unwrap();
+        assert_eq!(class.points(), ["10"]);
+        assert_eq!(class.read_result("imports/1-autolab.csv"), "a@x.edu,5,5\n");
+        assert_checks(&output, &[remark]);
+    }
+
+    // Filling empty scores raises no question.
+    let row = format!("{},a@x.edu,10.0,,,a,Doe,A,1\n", export_time(-HOUR));
+    let class = TestClass::new(&(export_header(&PROBLEMS) + &row));
+    submit(&class, "a", 1, [5.0, 5.0]);
+    assert_checks(&class.run("").unwrap(), &["total is 10 for scores of 0"]);
+}
+
+#[test]
+fn an_export_with_moved_columns_still_shows_the_sum() {
+    let row = format!("{},a@x.edu,4.5,5,0,a,Doe,1,1", export_time(HOUR));
     for (from, to) in [(2, 8), (1, 4), (5, 0), (5, 8)] {
         let mut roster = String::new();
         for line in [export_header(&PROBLEMS).trim(), &row] {
@@ -247,10 +325,22 @@ fn an_export_with_moved_columns_keeps_its_extensions() {
         }
         let class = TestClass::new(&roster);
         submit(&class, "a", 1, [5.0, 5.0]);
-        class.run(LATE_RULE_ARGS).unwrap();
-        assert_eq!(class.points(), ["10"], "{roster}");
-        assert_eq!(class.read_result("autolab.csv"), "a@x.edu,5,5\n");
+        class.run_expecting_question(DUE_ARGS, "total is 4.5 for scores of 5,");
     }
+}
+
+#[test]
+fn scores_that_an_earlier_release_changed_are_not_replaced_without_a_question() {
+    let class = create_class_of_one(DAY + HOUR, 8.0, [5.0, 5.0]);
+    class.run(DUE_ARGS).unwrap();
+    // That release imported 12.5 points, to make up for an extension that Autolab lacked.
+    let mut given: Value = serde_json::from_str(&class.read_result("given-grades.json")).unwrap();
+    let grade = given["a Doe"].as_object_mut().unwrap();
+    grade.remove("is_before_autolab_total").unwrap();
+    grade["expected_scores"] = json!([10.0, 12.5]);
+    class.write("results/given-grades.json", given.to_string());
+    write_one_row(&class, DAY + HOUR, 10.0, [5.0, 7.5]);
+    class.run_expecting_question("", "keep 12.5 instead of the new 10");
 }
 
 #[test]
@@ -283,7 +373,7 @@ fn a_reassigned_file_does_not_give_its_scores_to_the_uploader() {
     submit(&class, "other", 1, [5.0, 5.0]);
     let output = class.run("--is other@x.edu_1_raft.rs=abell").unwrap();
     assert!(!class.path("results/autolab.csv").exists());
-    assert_caveat(&output, "enter them by hand", "Anna Bell");
+    assert_checks(&output, &["Anna Bell: the file cannot give this grade"]);
 }
 
 #[test]
@@ -312,7 +402,7 @@ fn the_empty_submission_that_an_import_created_raises_no_question() {
         let class = create_class(&PROBLEMS, &[("a", Some(0)), ("b", None)]);
         submit(&class, "a", 1, [5.0, 5.0]);
         write_corrections(&class, "b,0\n");
-        class.run(LATE_RULE_ARGS).unwrap();
+        class.run(DUE_ARGS).unwrap();
         let students = [("a", Some(0)), ("b", Some(seconds))];
         let later = create_class(&PROBLEMS, &students);
         class.write("roster.csv", later.read("roster.csv"));
@@ -328,7 +418,7 @@ fn the_selected_copy_replaces_the_autograders_score_for_the_first_copy() {
     let copies = pack(&[("lab2/raft.rs", "//"), ("work/raft.rs", "/////")]);
     class.write("handins/a@x.edu_1_lab2-handin.tar", copies);
     let better = "\"work\" counts, then a Doe gets 5";
-    let output = class.run_expecting_question(LATE_RULE_ARGS, better);
+    let output = class.run_expecting_question(DUE_ARGS, better);
     class.answer(&output, better);
     class.run_expecting_points("", &["5"]);
 }
@@ -351,7 +441,7 @@ fn a_regrade_asks_about_a_zero_and_a_provisional_score_and_one_option_replaces_t
     for login in ["a", "b", "c"] {
         submit(&class, login, 1, [5.0, 5.0]);
     }
-    let output = class.run_expecting_question(LATE_RULE_ARGS, "--accept-new-grades");
+    let output = class.run_expecting_question(DUE_ARGS, "--accept-new-grades");
     assert!(!output.contains("Nothing new to import"));
     class.answer(&output, "then c Doe gets 7");
     class.run_expecting_points("--accept-new-grades", &["10", "10", "7"]);
@@ -360,4 +450,25 @@ fn a_regrade_asks_about_a_zero_and_a_provisional_score_and_one_option_replaces_t
 
     write_export(&class, &[("a", [5, 5]), ("b", [5, 5]), ("c", [5, 2])]);
     assert_contains(&class.run("").unwrap(), "Nothing new to import");
+}
+
+#[test]
+fn raises_and_drops_are_separate_questions() {
+    let class = TestClass::new("");
+    write_export(&class, &[("a", [0, 0]), ("b", [5, 5]), ("c", [0, 2])]);
+    for login in ["a", "b", "c"] {
+        submit(&class, login, 1, [5.0, 0.0]);
+    }
+    let output = class.run_expecting_question(DUE_ARGS, "raises and lowers the rest");
+    let [raises, drops] = &parse_questions(&output)[..] else {
+        panic!("expected two questions");
+    };
+    assert_contains(&raises.heading, "would raise (students: 2)");
+    assert_contains(&drops.heading, "would lower (students: 1)");
+    assert_contains(&drops.answers[0].sentence, "then b Doe gets 10");
+
+    let output = class.run("--accept-new-grades").unwrap();
+    assert_contains(&output, "b Doe: 5 lowers the course system's 10");
+    assert_contains(&output, "c Doe: 5 raises the course system's 2");
+    assert_eq!(class.points(), ["5", "5", "5"]);
 }

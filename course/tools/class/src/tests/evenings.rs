@@ -25,7 +25,7 @@ use super::{TestClass, format_log};
 use crate::grader_args::parse_options;
 use crate::ledger::attempt_rule::AttemptRule;
 use crate::ledger::choice::sabotage;
-use crate::model::lms::{COURSE_SYSTEMS, CourseSystem};
+use crate::model::lms::{self, COURSE_SYSTEMS, CourseSystem};
 use crate::results::folder::ResultsFolder;
 use crate::results::test_setup::TestSetup;
 use clap::ValueEnum;
@@ -117,6 +117,7 @@ impl<'a> GradingSession<'a> {
             rule: AttemptRule::value_variants()
                 .get(rng.random_range(0..6))
                 .copied(),
+            is_left_to_autolab: *system == lms::AUTOLAB,
         };
         for team in &mut session.teams {
             team.policy = policy;

@@ -86,7 +86,7 @@ fn the_members_of_a_canvas_group_may_share_a_file_number() {
     let class = TestClass::new("Name,ID\nAnna Bell,1\nBen Cole,2\n");
     class.submit("bellanna_1_700_raft.rs", 5);
     class.submit("coleben_LATE_2_700_raft.rs", 5);
-    class.run_expecting_points("", &["5", "5"]);
+    class.run_expecting_points("--no-late-rule", &["5", "5"]);
     assert_eq!(class.days_late(), ["0", "1 or more"]);
     // Ben changed his name before the next download.
     class.submit("colebenny_LATE_2_700_raft.rs", 5);

@@ -144,7 +144,7 @@ fn full_marks_scale_to_the_maximum_and_extra_credit_comes_on_top() {
             class.submit(&format!("anna/{file}.rs"), 45);
             class.submit(&format!("ben/{file}.rs"), 60);
         }
-        let args = format!("--out @results --roster @roster.csv {option} 90");
+        let args = format!("--out @results --roster @roster.csv --no-late-rule {option} 90");
         class.run_exactly(&args).unwrap();
         let column = if roster == moodle { 2 } else { 1 };
         assert_eq!(class.column("grades.csv", column), expected);
@@ -284,7 +284,8 @@ fn a_grade_book_that_does_not_fit_the_options_fails_the_run() {
     ] {
         let class = TestClass::new(roster);
         class.submit("anna/raft.rs", 5);
-        assert_contains(&class.run("--full-marks 100").unwrap_err(), error);
+        let result = class.run("--no-late-rule --full-marks 100");
+        assert_contains(&result.unwrap_err(), error);
     }
 }
 
@@ -384,10 +385,10 @@ fn accepting_the_new_grades_answers_no_other_question() {
 
 #[test]
 fn an_entered_grade_and_unknown_days_late_are_settled_in_turn() {
-    for (points, question_count) in [(10, 2), (0, 1)] {
+    for (points, question_count, phrase) in [(10, 2, "contradicts"), (0, 1, "would lower")] {
         let class = TestClass::new("Name,Lab 2A\nanna,3\n");
         class.submit("late/anna/raft.rs", points);
-        let output = class.run_expecting_question("--late-rule", "contradicts");
+        let output = class.run_expecting_question("--late-rule", phrase);
         if question_count == 2 {
             class.answer(&output, "1 day late");
             class.run_expecting_question("", "you keep 3 instead of the new 9");

@@ -13,12 +13,54 @@ fn each_late_day_costs_a_tenth_and_the_fourth_costs_everything() {
     for (day, points) in [(1, "10"), (2, "9"), (3, "8"), (4, "7"), (5, "0")] {
         let class = TestClass::new(TWO_STUDENT_ROSTER);
         class.submit_to_blackboard("abell", &format!("2026-12-0{day}-23-59-59"), 10);
-        class.run_expecting_points(DUE_ARGS, &["10", ""]);
+        let output = class.run(DUE_ARGS).unwrap();
+        assert_contains(&output, "Late policy: 10% a day.");
+        assert_eq!(class.points(), [points, ""]);
         if points == "0" {
-            class.run_expecting_note(LATE_RULE_ARGS, "would earn 10");
+            class.run_expecting_note("", "would earn 10");
         }
-        class.run_expecting_points(LATE_RULE_ARGS, &[points, ""]);
     }
+}
+
+#[test]
+fn the_results_folder_remembers_that_the_late_policy_is_off() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit_to_blackboard("abell", "2026-12-03-10-00-00", 10);
+    let class = class.after_listing(DUE_ARGS);
+    for (args, points, policy) in [
+        ("--no-late-rule", "10", "None"),
+        ("", "10", "None"),
+        ("--late-rule", "8", "10% a day"),
+        ("--late-percent 20", "6", "20% a day"),
+        ("--no-late-rule", "10", "None"),
+    ] {
+        assert_contains(&class.run(args).unwrap(), &format!("Late policy: {policy}"));
+        assert_eq!(class.points(), [points, ""], "{args}");
+    }
+}
+
+#[test]
+fn without_a_deadline_only_known_lateness_costs_points() {
+    let class = TestClass::new(TWO_STUDENT_ROSTER);
+    class.submit_to_blackboard("abell", "2026-12-03-10-00-00", 10);
+    class.submit_to_blackboard("bcole", "2026-12-03-10-00-00", 10);
+    class.run_expecting_note("", "until you pass --due");
+    class.append_correction(&[("student", "bcole"), ("days late", "1")]);
+    let output = class.run("").unwrap();
+    assert_contains(&output, "Nothing shows which submissions are late");
+    assert_eq!(class.points(), ["10", "9"]);
+    class.run_expecting_question("--late-rule", "is possibly late");
+}
+
+#[test]
+fn a_late_mark_costs_points_without_a_deadline() {
+    let canvas = TestClass::new(TWO_STUDENT_ROSTER);
+    canvas.submit("bellanna_LATE_1_100_raft.rs", 10);
+    canvas.run_expecting_question("", "1 day late, then Anna Bell gets 9");
+
+    let moodle = TestClass::new(&late_worksheet("5 mins", "2026-12-02 00:04"));
+    moodle.submit_solution("Ben Cole_2_assignsubmission_file/a.tar", 10);
+    moodle.run_expecting_points("", &["9"]);
 }
 
 #[test]

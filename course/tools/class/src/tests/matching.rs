@@ -3,7 +3,7 @@
 use super::TestClass;
 
 fn list(roster: &str, files: &[&str]) -> TestClass {
-    TestClass::with_files(roster, files).after_listing("")
+    TestClass::with_files(roster, files).after_listing("--no-late-rule")
 }
 
 #[test]

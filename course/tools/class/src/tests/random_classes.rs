@@ -133,7 +133,7 @@ fn each_student_appears_once_with_the_newest_submission() {
         if submitted.len() < 2 {
             continue;
         }
-        let class = class.after_listing("");
+        let class = class.after_listing("--no-late-rule");
         let mut counted = class.counted_files();
         counted.sort();
         assert_eq!(counted, submitted, "seed {seed}, without a roster");

@@ -3,6 +3,7 @@
 //! The students are invented, and their expected grades are model-labelled. Each `.txt` file lists
 //! the files of a download.
 
+use super::autolab::assert_checks;
 use super::printed_questions::parse_questions;
 use super::{TestClass, assert_contains, pack};
 use crate::course::tests_of;
@@ -55,9 +56,7 @@ fn download(class: &TestClass, part: LabPart, name: &str, exceptions: &[(&str, f
 #[track_caller]
 fn run(class: &TestClass, roster: &str, args: &str, question_count: usize) -> String {
     class.write("roster.csv", read_export(&format!("{roster}.csv")));
-    let args = format!(
-        "--out @results --roster @roster.csv --late-rule --time-zone America/New_York {args}"
-    );
+    let args = format!("--out @results --roster @roster.csv --time-zone America/New_York {args}");
     let (output, result) = class.run_capturing_output(&args);
     assert_eq!(parse_questions(&output).len(), question_count);
     assert_eq!(result.is_ok(), question_count == 0, "{result:?}");
@@ -139,7 +138,7 @@ fn moodles_default_group_is_not_a_team() {
 }
 
 #[test]
-fn an_autolab_class_keeps_its_extensions_and_tweaks() {
+fn an_autolab_class_leaves_penalties_extensions_and_tweaks_to_autolab() {
     let class = TestClass::new("");
     let points = [
         ("deng", 45.0),
@@ -156,8 +155,9 @@ fn an_autolab_class_keeps_its_extensions_and_tweaks() {
     let output = run(&class, "autolab-1-at-close", AUTOLAB_ARGS, 0);
     assert_eq!(
         class.points().join(","),
-        "60,60,54,36,42,60,45,45,,0,0,27.5,,55,54,0,60"
+        "60,60,60,45,60,60,45,45,,0,0,27.5,,60,60,0,60"
     );
+    assert_checks(&output, &[]);
     assert_contains(&output, "Nothing new to import");
 
     let first_version = "quinn@example.edu_1_lab3-handin.tar";
@@ -174,29 +174,44 @@ fn an_autolab_class_keeps_its_extensions_and_tweaks() {
     for (student, points) in [("deng", "3"), ("kim", "20"), ("omar", "-5")] {
         class.append_correction(&[("student", student), ("adjustment", points)]);
     }
-    let output = run(&class, "autolab-1-at-close", AUTOLAB_ARGS, 1);
-    assert!(!output.contains("download it again"));
-    class.answer(&output, "on time, then Quinn Roth gets 60");
-    run(&class, "autolab-1-at-close", AUTOLAB_ARGS, 0);
-    // The running Autolab imported these rows, which led to the next export.
+    let output = run(&class, "autolab-1-at-close", AUTOLAB_ARGS, 0);
     assert_eq!(
-        class.read_result("imports/2-autolab.csv"),
-        "deng@example.edu,5,5,5,5,5,5,5,5,5,0,0,0,0,0,3.75\n\
-         jon@example.edu,5,5,5,5,5,5,5,5,5,2.5,0.5,0,0,0,0\n\
-         kim@example.edu,0,0,0,0,0,0,0,0,0,0,0,0,0,0,20\n\
-         quinn@example.edu,5,5,5,5,5,5,5,5,5,2.5,2.5,2.5,2.5,2.5,9.166667\n"
+        class.read_result("imports/1-autolab.csv"),
+        "jon@example.edu,5,5,5,5,5,5,5,5,5,2.5,2.5,2.5,2.5,2.5,2.5\n\
+         quinn@example.edu,5,5,5,5,5,5,5,5,5,2.5,2.5,2.5,2.5,2.5,2.5\n"
     );
+    assert_checks(
+        &output,
+        &[
+            "Deng Wu: the import omits the adjustment of +3",
+            "Jon Kerr: jon-email.tar (2 days late) counts, but Autolab has no late submission",
+            "Kim Lee: the import omits the adjustment of +20",
+            "Omar Pasha: the import omits the adjustment of -5",
+            "_1_lab3-handin.tar counts, but Autolab applies the late penalty of its latest",
+        ],
+    );
+
+    // In this export, the scores of Deng, Jon, Kim and Quinn were changed to reach their totals.
+    let output = run(&class, "autolab-4-after-regrade-import", AUTOLAB_ARGS, 2);
+    for phrase in [
+        "Deng Wu gets 48.75",
+        "Jon Kerr gets 48",
+        "Quinn Roth gets 66.67",
+    ] {
+        class.answer(&output, phrase);
+    }
     let output = run(&class, "autolab-4-after-regrade-import", AUTOLAB_ARGS, 0);
     assert_eq!(
         class.points().join(","),
-        "60,60,60,39,42,60,45,45,48,20,0,25,,55,54,60,60"
+        "60,60,60,48.75,60,60,45,45,48,20,0,25,,55,60,66.666667,60"
     );
     assert_contains(&output, "Nothing new to import");
 
     let output = run(&class, "autolab-5-after-regrade-all", AUTOLAB_ARGS, 1);
     class.answer(&output, "Mateo Núñez gets 27.5");
     let output = run(&class, "autolab-5-after-regrade-all", AUTOLAB_ARGS, 0);
-    assert_contains(&output, "3-autolab.csv (students: 3)");
-    run(&class, "autolab-with-hand-graded-problem", AUTOLAB_ARGS, 0);
-    assert_eq!(class.points()[..3], ["60", "60", "54"]);
+    assert_contains(&output, "2-autolab.csv (students: 1)");
+    let output = run(&class, "autolab-with-hand-graded-problem", AUTOLAB_ARGS, 0);
+    assert_eq!(class.points()[..3], ["60", "60", "60"]);
+    assert!(!output.contains("Anna Bell: Autolab's total"));
 }

@@ -27,7 +27,7 @@ fn the_report_shows_late_missing_and_identical_submissions() {
     class.submit("late/b/raft.rs", 5);
     class.submit("Red/raft.rs", 6);
     class.submit("x/raft.rs", 7);
-    assert!(class.run("").is_err());
+    assert!(class.run("--no-late-rule").is_err());
     let page = class.read_result("report.html");
     for part in [
         "4 of 5 students have a score. Mean 5.5, median 5.5, where full marks are 10.",

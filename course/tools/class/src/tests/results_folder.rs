@@ -21,13 +21,13 @@ fn a_regrade_keeps_the_settings() {
     };
     assert_eq!(rerun("--again abell"), ["50", "80"]);
     assert_ne!(processes()[0], before[0]);
-    assert_eq!(rerun("--forget late-rule"), ["50", "100"]);
+    assert_eq!(rerun("--no-late-rule"), ["50", "100"]);
     assert_eq!(rerun("--full-marks 20"), ["10", "20"]);
     assert_eq!(processes()[1], before[1]);
 
     class.append_correction(&[("student", "bcole"), ("excused", "yes")]);
     let output = class.run("--late-rule").unwrap();
-    assert_contains(&output, "-> 10\n  --late-rule: not set -> on\n");
+    assert_contains(&output, "-> 10\n  --late-rule: off -> on\n");
     assert_contains(&output, "run:\n  Ben Cole: 20 -> no grade\n");
 }
 
@@ -90,6 +90,16 @@ fn an_earlier_releases_results_and_assignments_survive() {
     );
     class.run_expecting_note("--is x=bcole", "an earlier run gave 7");
     assert_eq!(class.points(), ["", "7"]);
+}
+
+#[test]
+fn a_folder_that_stored_no_settings_keeps_grading_without_a_late_penalty() {
+    let class = class_from_earlier_release("");
+    for _ in 0..2 {
+        let output = class.run("--due 2026-12-01").unwrap();
+        assert_contains(&output, "Late policy: None");
+        assert_eq!(class.points(), ["7", "7"]);
+    }
 }
 
 #[test]

@@ -3,7 +3,6 @@
 
 use super::GradeReview;
 use crate::grading::applied_corrections::Column;
-use crate::grading::grades::round;
 use crate::ledger::corrections::Corrected;
 use crate::ledger::doubt::Doubt;
 
@@ -43,8 +42,7 @@ impl GradeReview<'_> {
         let is_for_new_solution = given.has_new_solution(record)
             && !given.has_chosen_workspace_in_old_upload(record)
             && given.new_corrections(record).contains(&Column::Adjustment);
-        // An adjustment that repeats Autolab's tweak adds nothing.
-        if is_for_new_solution || record.adjustment().is_none() {
+        if is_for_new_solution {
             return Ok(());
         }
         let unadjusted = self.unadjusted_points();
@@ -61,12 +59,13 @@ impl GradeReview<'_> {
              current {unadjusted} points",
             adjustment.value
         );
-        let without_adjustment = round(unadjusted + record.tweak());
         let mut readings = vec![
             self.confirming("the adjustment still applies"),
-            self.adjusting_to("the adjustment no longer applies", without_adjustment),
+            self.adjusting_to("the adjustment no longer applies", unadjusted),
         ];
-        if let Some(earlier) = earlier.filter(|&earlier| earlier != without_adjustment) {
+        if let Some(earlier) = earlier.filter(|&earlier| earlier != unadjusted)
+            && !given.is_autolab_total(&record.name)
+        {
             readings.push(self.adjusting_to("the student keeps the earlier grade", earlier));
         }
         Err(Doubt::new(fact, readings))

@@ -68,6 +68,9 @@ impl GradeReview<'_> {
         };
         let grade = self.given.scheme.to_grade(entered);
         doubt.fact += &format!("; also, the course system has a grade of {grade} that no run gave");
+        if let Some(remark) = self.given.describe_autolab_total(self.record.student) {
+            doubt.fact += &format!(" ({remark})");
+        }
         let keeping = self.reading("the grade in the course system stays");
         doubt.readings.push(keeping.with_cell("confirmed", entered));
         doubt.into()
@@ -95,7 +98,7 @@ impl GradeReview<'_> {
         }
         let scheme = self.given.scheme;
         let note = format!("the course system's {} stays", scheme.to_grade(points));
-        if self.is_locked() || self.record.has_assumption {
+        if self.is_locked() || self.record.has_assumption || points == self.points {
             return format!("{note} until you change it there");
         }
         format!(
@@ -121,8 +124,10 @@ impl GradeReview<'_> {
     fn find_entered_points(&self) -> Option<f64> {
         let student = self.record.student;
         let existing = self.given.existing_score(student)?;
-        let computed = self.given.score_to_import(self.record, self.grade)?;
-        let previous = self.given.find(&self.record.name);
+        let computed = self.given.score_to_import(self.grade)?;
+        let name = &self.record.name;
+        let previous = self.given.find(name);
+        let previous = previous.filter(|_| !self.given.is_autolab_total(name));
         if is_same_score(existing, computed)
             || previous.is_some_and(|one| one.is_expected(existing))
             || self
@@ -131,14 +136,14 @@ impl GradeReview<'_> {
         {
             return None;
         }
-        let Some((export, formula)) = self.given.autolab_export().zip(self.record.autolab) else {
+        let Some(export) = self.given.autolab_export() else {
             return Some(self.given.scheme.to_points(existing));
         };
         // The import still fills the problems without a score, such as new hidden tests.
         let is_empty = |name: &str| export.score(student, name).is_none();
         let results = self.grade.test_results.as_ref();
         let added = results.map_or(0.0, |results| points_for_shared_tests(results, is_empty));
-        formula.total(existing + added, self.policy).map(round)
+        Some(round(existing + added))
     }
 
     /// Returns what our tests gave to the upload that Autolab's grade export describes, for the

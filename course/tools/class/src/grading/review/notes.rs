@@ -1,7 +1,7 @@
 //! Collects what is worth knowing about a grade, but offers no choice between grades.
 
 use super::GradeReview;
-use crate::grading::grades::{Status, round};
+use crate::grading::grades::Status;
 use crate::ledger::attempt::Attempt;
 use crate::ledger::attempt_rule::is_more;
 use crate::model::lateness::Lateness;
@@ -11,7 +11,6 @@ impl GradeReview<'_> {
     pub(super) fn list_notes(&self) -> Vec<String> {
         let mut notes = vec![
             self.find_locked_grade(),
-            self.find_tweak(),
             self.find_score_without_grade(),
             self.find_upload_only_in_roster(),
             self.find_unlikely_correction(),
@@ -54,20 +53,11 @@ impl GradeReview<'_> {
         self.is_locked().then(|| note.to_string())
     }
 
-    fn find_tweak(&self) -> Option<String> {
-        let tweak = round(self.record.tweak());
-        (tweak != 0.0).then(|| {
-            format!(
-                "Autolab adds {tweak:+} to the total, as for a tweak, and the grade includes that"
-            )
-        })
-    }
-
     fn find_score_without_grade(&self) -> Option<String> {
         let existing = self.given.existing_score(self.record.student);
         match (self.grade.status, existing) {
             // Autolab imports an excuse, and keeps the scores under it.
-            (Status::Excused, Some(score)) if self.record.autolab.is_none() => {
+            (Status::Excused, Some(score)) if self.given.autolab_export().is_none() => {
                 Some(format!("excused, but the grade book keeps its {score}"))
             }
             (Status::NoSubmission, Some(score)) => (score > 0.0)

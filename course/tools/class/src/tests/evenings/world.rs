@@ -54,6 +54,8 @@ pub struct Policy {
     pub percent_per_day: u32,
     pub max_days: u32,
     pub rule: Option<AttemptRule>,
+    /// Whether lateness costs nothing here, because Autolab deducts points after the import.
+    pub is_left_to_autolab: bool,
 }
 
 #[derive(Debug, Default)]
@@ -157,7 +159,7 @@ impl Team {
     }
 
     pub fn is_accepted(&self, index: usize) -> bool {
-        self.days_late(index) <= self.policy.max_days
+        self.policy.is_left_to_autolab || self.days_late(index) <= self.policy.max_days
     }
 
     pub fn adjust(&mut self, points: i32) {
@@ -169,6 +171,9 @@ impl Team {
 
     /// Returns an upload's points after the late penalty, in hundredths.
     fn hundredths(&self, index: usize) -> u32 {
+        if self.policy.is_left_to_autolab {
+            return self.uploads[index].points * 100;
+        }
         let penalty = self.policy.percent_per_day * self.days_late(index);
         let kept_percent = 100_u32.saturating_sub(penalty) * u32::from(self.is_accepted(index));
         self.uploads[index].points * kept_percent
