@@ -89,6 +89,13 @@ impl<'a> AutolabGradeExport<'a> {
 
     /// Returns a remark for staff if the student's total is not the sum of the scores.
     pub fn describe_other_total(&self, student: usize) -> Option<String> {
+        let should_have_total =
+            self.has_submission(student) && !self.is_excused(student) && !self.is_zeroed(student);
+        if should_have_total && self.total(student).is_none() {
+            return Some(
+                "Autolab's total is unreadable, so check its tweak and late penalty".into(),
+            );
+        }
         let to_hundredths = |points: f64| (points * 100.0).round() / 100.0;
         let total = to_hundredths(self.find_other_total(student)?);
         let sum = to_hundredths(self.sum_of_scores(student));

@@ -306,10 +306,12 @@ fn changed_scores_are_listed_if_the_total_is_not_their_sum() {
     }
 
     // Filling empty scores raises no question.
-    let row = format!("{},a@x.edu,10.0,,,a,Doe,A,1\n", export_time(-HOUR));
-    let class = TestClass::new(&(export_header(&PROBLEMS) + &row));
-    submit(&class, "a", 1, [5.0, 5.0]);
-    assert_checks(&class.run("").unwrap(), &["total is 10 for scores of 0"]);
+    for (total, remark) in [("10.0", "10 for scores of 0"), ("#REF!", "unreadable")] {
+        let row = format!("{},a@x.edu,{total},,,a,Doe,A,1\n", export_time(-HOUR));
+        let class = TestClass::new(&(export_header(&PROBLEMS) + &row));
+        submit(&class, "a", 1, [5.0, 5.0]);
+        assert_checks(&class.run("").unwrap(), &[remark]);
+    }
 }
 
 #[test]
