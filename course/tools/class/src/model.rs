@@ -4,6 +4,7 @@ pub mod git;
 pub mod identifier;
 pub mod lateness;
 pub mod lms;
+pub mod score;
 pub mod stable_hash;
 pub mod submission;
 pub mod uncollected;

@@ -6,11 +6,12 @@
 use crate::grading::applied_corrections::{Column, Correction};
 use crate::grading::grades::{Grade, GradingScheme, Status, round};
 use crate::import::autolab_export::AutolabGradeExport;
-use crate::import::grade_book::{GradeBook, is_same_score};
+use crate::import::grade_book::GradeBook;
 use crate::ledger::attempt::Attempt;
 use crate::ledger::attempt_rule::{AttemptRule, is_more};
 use crate::ledger::records::StudentRecord;
 use crate::model::lateness::StatedLateness;
+use crate::model::score::is_same_score;
 use crate::model::stable_hash::hash_test_run;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

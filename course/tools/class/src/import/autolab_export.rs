@@ -4,11 +4,11 @@
 //! `Last name`, `Section` and `Lecture`. The time is that of the student's latest submission.
 
 use crate::import::autolab_table::find_time_and_total_columns;
-use crate::import::grade_book::is_same_score;
 use crate::import::roster::Roster;
 use crate::model::identifier::{Kind, normalize_id, normalize_name};
 use crate::model::lateness::parse_time_with_offset;
 use crate::model::lms::{self, find_column};
+use crate::model::score::is_same_score;
 use crate::model::submission::Submission;
 use crate::tables::reader::{cell, parse_number};
 use jiff::{Timestamp, ZonedDateTime};

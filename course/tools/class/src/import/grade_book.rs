@@ -39,9 +39,6 @@ static TITLE_SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
 /// grades, apart from those with identifiers.
 const CANVAS_STUDENT_HEADERS: [&str; 3] = ["integrationid", "rootaccount", "section"];
 
-/// How much a score in a course system may differ from the one that it was rounded from.
-const EXPORT_ROUNDING_ERROR: f64 = 0.051;
-
 /// The existing contents of a student's cell in the grade book.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ExistingGrade {
@@ -361,9 +358,4 @@ fn normalize_mark(text: &str) -> String {
 fn header(roster: &Roster) -> &[String] {
     let index = roster.layout.header_row;
     index.map_or(&[], |index| &roster.table.rows[index])
-}
-
-/// Returns whether two scores differ by no more than a course system's rounding.
-pub fn is_same_score(a: f64, b: f64) -> bool {
-    (a - b).abs() < EXPORT_ROUNDING_ERROR
 }

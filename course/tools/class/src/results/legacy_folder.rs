@@ -2,11 +2,11 @@
 //! This module infers the missing information from the tables in such a folder.
 
 use crate::cli::Arguments;
-use crate::import::grade_book::is_same_score;
 use crate::import::roster::Roster;
 use crate::ledger::journal::{Journal, RosterTimeRecord};
 use crate::ledger::roster_uploads::read_upload_time;
 use crate::model::indexes_where;
+use crate::model::score::is_same_score;
 use crate::model::submission::{Submission, read_solution, relative_path};
 use crate::results::folder::{GRADE_BOOK_FILE, LEDGER_FILE, ResultsFolder, SCORES_FILE};
 use crate::settings::Settings;

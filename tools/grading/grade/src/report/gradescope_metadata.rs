@@ -46,7 +46,7 @@ impl Metadata {
         let due = users.filter_map(due_time).max().or(due_time(&self.0));
         let (due, submitted) = due
             .zip(read_time(&self.0["created_at"]))
-            .context("submission_metadata.json lacks the due date or the submission's time")?;
+            .context("submission_metadata.json lacks a date")?;
         let last_second_on_time = due.unix_seconds - due.unix_seconds.rem_euclid(60) + 59;
         let mut seconds_late = submitted.unix_seconds - last_second_on_time;
         if seconds_late <= 0 {

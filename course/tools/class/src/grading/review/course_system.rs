@@ -3,10 +3,10 @@
 use super::{GradeReview, Obstacle};
 use crate::grading::applied_corrections::Column;
 use crate::grading::grades::round;
-use crate::import::grade_book::is_same_score;
 use crate::ledger::attempt::Decision;
 use crate::ledger::doubt::{Doubt, Reading};
 use crate::ledger::journal::Contradiction;
+use crate::model::score::is_same_score;
 use grade::GradingResult;
 
 impl GradeReview<'_> {

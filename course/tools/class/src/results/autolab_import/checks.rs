@@ -6,10 +6,10 @@
 use super::{AutolabImport, find_email};
 use crate::grading::grades::{Grade, Status};
 use crate::import::autolab_export::find_latest_autolab_submission;
-use crate::import::grade_book::is_same_score;
 use crate::ledger::attempt_rule::is_more;
 use crate::ledger::records::{Ledger, StudentRecord};
 use crate::model::lateness::Lateness;
+use crate::model::score::is_same_score;
 use crate::tables::reader::Row;
 
 /// Something that staff have to check or enter in Autolab.
