@@ -505,7 +505,6 @@ impl GradingJob {
         {
             self.exit_without_score(&anyhow!("cannot write {}: {error}", path.display()));
         }
-        // An autograder puts the standard error before the rest of the feedback.
         let notice = table::describe_provisional_score(&result);
         print_text("\n");
         if let Some(notice) = &notice {

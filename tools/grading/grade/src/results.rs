@@ -105,6 +105,14 @@ pub struct TestScore {
     pub reason: Option<Reason>,
 }
 
+impl TestScore {
+    /// Returns whether this is a gate test that failed, which makes every score zero.
+    pub(crate) fn is_failed_gate(&self) -> bool {
+        let is_gate_test = self.score.is_none();
+        is_gate_test && self.reason.is_some() && !self.has_passed
+    }
+}
+
 /// The result of the hunt for one submission.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HuntResult {

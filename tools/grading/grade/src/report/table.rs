@@ -74,7 +74,7 @@ pub fn format_score_table_without_total(result: &GradingResult) -> String {
     for note in &result.review_notes {
         text += &format!("needs review: {note}\n");
     }
-    if let Some(gate) = result.tests.iter().find(|test| is_failed_gate(test)) {
+    if let Some(gate) = result.tests.iter().find(|test| test.is_failed_gate()) {
         text += &format!(
             "The score is zero because the extra test {:?} failed.\n",
             gate.name
@@ -115,7 +115,9 @@ pub fn format_feedback(result: &GradingResult, options: &Options) -> String {
     text + &list_repeat_commands(result, options)
 }
 
-/// Returns the paragraph that starts the feedback if some tests have no result.
+/// Returns the paragraph that precedes the table if some tests have no result.
+///
+/// It does not suggest a new submission, because that may be late.
 pub fn describe_provisional_score(result: &GradingResult) -> Option<String> {
     if result.open_tests.is_empty() {
         return None;
@@ -125,7 +127,7 @@ pub fn describe_provisional_score(result: &GradingResult) -> Option<String> {
         text += &format!("  {}\n", test.name);
     }
     text += "An open test has no result, so it has neither earned nor lost its points. The table \
-             of\ntests gives the cause. Submit again, or ask the course staff to regrade.\n";
+             of\ntests gives the cause. Ask the course staff to regrade this submission.\n";
     Some(text)
 }
 
@@ -165,11 +167,6 @@ pub fn remove_score_table(output: &str) -> String {
     };
     let costs = table.find(COST_PREFIX).map_or("", |start| &table[start..]);
     format!("{progress}{costs}")
-}
-
-fn is_failed_gate(test: &TestScore) -> bool {
-    let is_gate_test = test.score.is_none();
-    is_gate_test && test.reason.is_some() && !test.has_passed
 }
 
 /// Returns "pass", "FAIL", or "-" if the test did not run. If it ran more than once, adds how many

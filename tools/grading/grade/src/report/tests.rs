@@ -267,10 +267,7 @@ fn an_open_test_makes_the_score_provisional_and_leaves_the_other_points() {
     gate.runs.push(Err("it hung".into()));
     scoreboard.tests.push(gate);
     let result = scoreboard.into_result(HUNT_PENALTY_POINTS);
-    assert_eq!(
-        result.to_scores_json(),
-        r#"{"scores":{"01 one client":5,"10 restarts one client":0}}"#
-    );
+    assert_eq!(result.to_scores_json(), r#"{"scores":{"01 one client":5}}"#);
     let results = gradescope_results(&result, 1.0);
     assert_eq!(results["score"], 5);
     assert_eq!(
@@ -282,10 +279,44 @@ fn an_open_test_makes_the_score_provisional_and_leaves_the_other_points() {
                  10 restarts one client\n  x1 append outlives its leader\n";
     assert!(output.starts_with(start), "{output}");
     assert!(output.contains(" open  "), "{output}");
+    assert!(output.contains("to regrade this submission"), "{output}");
+    assert!(!output.contains("again"), "{output}");
     assert!(
         !output.contains("FAIL") && !output.contains("zero"),
         "{output}"
     );
+}
+
+#[test]
+fn autolab_gets_only_the_points_that_no_open_test_can_raise() {
+    // Each letter is a test of 5 points that passed, failed or is open. `G` is a failed gate.
+    for (outcomes, has_hunt_bug, expected) in [
+        ("pfo", false, json!([5, 0, null])),
+        ("ooo", false, json!([null, null, null])),
+        ("opp", true, json!([null, 5, 3])),
+        ("ppo", true, json!([5, null, null])),
+        ("pfoG", false, json!([0, 0, 0])),
+    ] {
+        let mut scoreboard = scoreboard_with_hunt(1, 20, has_hunt_bug.then(sample_hunt_failure));
+        scoreboard.tests.clear();
+        let tests = LabPart::Lab3A.tests();
+        for (outcome, test) in outcomes.chars().zip(tests) {
+            let mut progress = match outcome {
+                'G' => undecided_gate_test(),
+                _ => TestProgress::new(test, 5.0),
+            };
+            match outcome {
+                'p' => progress.runs.push(Ok(PassedRun::default())),
+                'o' => {}
+                _ => progress.runs.push(Err("it hung".into())),
+            }
+            scoreboard.tests.push(progress);
+        }
+        let line = scoreboard.into_result(HUNT_PENALTY_POINTS).to_scores_json();
+        let line: Value = serde_json::from_str(&line).unwrap();
+        let scores = tests[..3].iter().map(|test| &line["scores"][test.problem]);
+        assert_eq!(json!(Vec::from_iter(scores)), expected, "{outcomes}");
+    }
 }
 
 #[test]
