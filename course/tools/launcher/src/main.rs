@@ -22,8 +22,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
-/// The settings that gdb and `make serve` read, in addition to the sandbox's own list.
-const TOOL_SETTINGS_PATHS: [&str; 4] = ["/etc/gdb", "/etc/hosts", "/etc/inputrc", "/etc/terminfo"];
+/// What gdb and `make serve` read, in addition to the sandbox's own list.
+const TOOL_PATHS: [&str; 5] = [
+    "/dev/tty",
+    "/etc/gdb",
+    "/etc/hosts",
+    "/etc/inputrc",
+    "/etc/terminfo",
+];
 
 /// The grader's library that lets rustc rename files under the first version of Landlock.
 const RENAME_SHIM_SOURCE: &str =
@@ -89,7 +95,7 @@ fn ensure_sandbox() -> Result<()> {
 fn check() -> Result<ExitCode> {
     ensure_sandbox()?;
     environment::list_cargo_paths()?;
-    for warning in sandbox::missing_protections() {
+    for warning in sandbox::missing_protections(ProcessKind::Workspace) {
         eprintln!("warning: {warning}");
     }
     Ok(ExitCode::SUCCESS)
@@ -104,7 +110,7 @@ fn run(options: RunOptions) -> Result<ExitCode> {
     let home = tempfile::tempdir().context("cannot create a temporary folder")?;
 
     let mut readable = environment::list_cargo_paths()?;
-    readable.extend(TOOL_SETTINGS_PATHS.map(PathBuf::from));
+    readable.extend(TOOL_PATHS.map(PathBuf::from));
     readable.extend([toolchain.clone(), workspace.clone()]);
     let mut writable = vec![home.path().to_path_buf()];
     if options.disposable {

@@ -129,7 +129,7 @@ fn a_command_can_make_a_program_executable_but_cannot_hide_or_expose_a_file() {
 fn a_command_cannot_signal_a_process_outside() {
     let output = Home::new().stdout("kill -0 $$ && echo inside; kill -0 $PPID && echo outside");
     // Before Linux 6.12, the user gets a warning instead.
-    if sandbox::missing_protections().is_empty() {
+    if sandbox::missing_protections(sandbox::ProcessKind::Workspace).is_empty() {
         assert_eq!(output, "inside\n");
     }
 }

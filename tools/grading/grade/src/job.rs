@@ -185,6 +185,11 @@ impl GradingJob {
                 print_line(&note);
             }
         }
+        if self.is_output_for_staff() {
+            for warning in sandbox::missing_protections(sandbox::ProcessKind::Test) {
+                print_line(&format!("warning: {warning}"));
+            }
+        }
         let Some(solution) = self.read_and_check_submission(path)? else {
             return Ok(());
         };
@@ -202,9 +207,6 @@ impl GradingJob {
                 self.ask_for_handout_and_exit(&violation);
             }
             self.request_review(&violation);
-        }
-        for warning in sandbox::missing_protections() {
-            print_line(&format!("warning: {warning}"));
         }
 
         self.run_tests(&binaries)?;
@@ -240,6 +242,12 @@ impl GradingJob {
                 .collect();
         }
         Ok(())
+    }
+
+    /// Returns whether no student reads the output. On Gradescope, they see only the results file.
+    fn is_output_for_staff(&self) -> bool {
+        let is_started_by_staff = self.options.is_started_by_hand() && !self.options.is_preview();
+        is_started_by_staff || self.gradescope.results_file.is_some()
     }
 
     fn runner_for<'a>(&'a self, binary: &'a Path) -> TestRunner<'a> {

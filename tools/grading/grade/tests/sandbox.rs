@@ -12,7 +12,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, chown, symlink};
 use std::os::unix::net::{UnixDatagram, UnixListener, UnixStream};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Child, Command, Output, Stdio};
 use std::time::SystemTime;
 use tempfile::TempDir;
 
@@ -21,6 +21,9 @@ const PROBE_DIR_ENV_VAR: &str = "SANDBOX_PROBE_DIR";
 
 /// The environment variable with the address of a listener that [`probe_sandbox`] may connect to.
 const PROBE_ADDRESS_ENV_VAR: &str = "SANDBOX_PROBE_ADDRESS";
+
+/// The environment variable with the ID of the process that [`probe_signals`] aims at.
+const PROBE_TARGET_ENV_VAR: &str = "SANDBOX_PROBE_TARGET";
 
 /// The error number that [`probe_sandbox`] prints for an operation that succeeded.
 const SUCCESS_ERRNO: i32 = 0;
@@ -163,8 +166,7 @@ fn print_errno<T>(operation: &str, result: io::Result<T>) {
 
 /// Makes a system call whose arguments after the first four are 0.
 fn raw_syscall(number: c_long, [a, b, c, d]: [usize; 4]) -> io::Result<()> {
-    // SAFETY: With the arguments in the tables above, none of the calls accesses this process's
-    // memory or changes its state.
+    // SAFETY: With the arguments in this file, none of the calls accesses this process's memory.
     let result = unsafe { libc::syscall(number, a, b, c, d, 0, 0) };
     if result == -1 {
         Err(io::Error::last_os_error())
@@ -321,16 +323,13 @@ fn a_compiler_has_no_capabilities_even_as_root() {
     );
 }
 
-/// Runs `grade handin` with `options` and a missing submission, as on a kernel without Landlock.
-/// Returns all that it printed.
-fn grade_without_landlock(options: &[&str]) -> String {
+/// Runs `command` as on a kernel without Landlock, and returns all that it printed.
+fn run_without_landlock(mut command: Command) -> String {
     let calls = [(libc::SYS_landlock_create_ruleset, Vec::new())];
     let architecture = std::env::consts::ARCH.try_into().expect("it has seccomp");
     let missing = SeccompAction::Errno(ENOSYS as u32);
     let filter = SeccompFilter::new(calls.into(), SeccompAction::Allow, missing, architecture);
     let filter = filter.and_then(BpfProgram::try_from).expect("it is valid");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
-    command.args(["handin", "absent.tar"]).args(options);
     // The filter cannot be removed, so it gets a thread of its own.
     let thread = std::thread::spawn(move || {
         seccompiler::apply_filter(&filter).expect("cannot apply the filter");
@@ -340,6 +339,13 @@ fn grade_without_landlock(options: &[&str]) -> String {
     String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned()
 }
 
+/// Runs `grade handin` with `options` and a missing submission, as on a kernel without Landlock.
+fn grade_without_landlock(options: &[&str]) -> String {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_grade"));
+    command.args(["handin", "absent.tar"]).args(options);
+    run_without_landlock(command)
+}
+
 #[test]
 fn without_landlock_the_grader_starts_only_if_the_user_accepts_the_risk() {
     let refused = grade_without_landlock(&[]);
@@ -347,4 +353,105 @@ fn without_landlock_the_grader_starts_only_if_the_user_accepts_the_risk() {
     assert!(!refused.contains("absent.tar"), "{refused}");
     let started = grade_without_landlock(&["--no-sandbox"]);
     assert!(started.contains("absent.tar"), "{started}");
+}
+
+#[test]
+fn only_staff_see_what_the_sandbox_lacks() {
+    let dir = temp_dir();
+    let results = dir.path().join("results.json");
+    let gradescope = format!("--gradescope={}", results.display());
+    let is_clone = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../course");
+    let is_clone = is_clone.exists();
+    // Autograders and `grade folder` name the release.
+    for (options, is_shown) in [
+        (&["--no-sandbox"][..], is_clone),
+        (&["--no-sandbox", "--release=1"], false),
+        (&["--no-sandbox", "--release=1", &gradescope], true),
+    ] {
+        let output = grade_without_landlock(options);
+        assert!(output.contains("absent.tar"), "{output}");
+        assert_eq!(output.contains("lacks Landlock"), is_shown, "{output}");
+    }
+}
+
+/// Tries each way to signal the process in [`PROBE_TARGET_ENV_VAR`], which leads a process group,
+/// and the ways to signal itself. Prints `<operation>: <error number>` for each.
+#[test]
+#[ignore = "another test runs this inside the sandbox"]
+fn probe_signals() {
+    let target = std::env::var(PROBE_TARGET_ENV_VAR).expect("the calling test sets this variable");
+    let target = target.parse().expect("it is a process ID");
+    // Finish the line that libtest has started.
+    println!();
+    for (name, number, arguments) in list_signaling_syscalls(target) {
+        print_errno(name, raw_syscall(number, arguments.map(|one| one as usize)));
+    }
+    let own_id = std::process::id() as usize;
+    let own_thread = rustix::thread::gettid().as_raw_nonzero().get() as usize;
+    print_errno(
+        "own process",
+        raw_syscall(libc::SYS_kill, [own_id, 0, 0, 0]),
+    );
+    let arguments = [own_id, own_thread, 0, 0];
+    print_errno("own thread", raw_syscall(libc::SYS_tgkill, arguments));
+    print_errno("terminal", File::open("/dev/tty"));
+}
+
+/// Returns the name, number and arguments of the system calls that can lead to a signal for
+/// `target`. Each has the signal 0 or an invalid argument, so it sends nothing even if allowed.
+fn list_signaling_syscalls(target: i32) -> [(&'static str, c_long, [i32; 4]); 13] {
+    use libc::*;
+    const F_SETOWN_EX: i32 = 15;
+    const FIOSETOWN: i32 = 0x8901;
+    const SIOCSPGRP: i32 = 0x8902;
+    [
+        ("kill", SYS_kill, [target, 0, 0, 0]),
+        ("kill a group", SYS_kill, [-target, 0, 0, 0]),
+        ("kill its own group", SYS_kill, [0; 4]),
+        ("tkill", SYS_tkill, [target, 0, 0, 0]),
+        ("tgkill", SYS_tgkill, [target, target, 0, 0]),
+        ("sigqueue", SYS_rt_sigqueueinfo, [target, 0, 0, 0]),
+        ("tgsigqueue", SYS_rt_tgsigqueueinfo, [target, target, 0, 0]),
+        ("pidfd", SYS_pidfd_send_signal, [-1, 0, 0, 0]),
+        ("F_SETOWN", SYS_fcntl, [-1, F_SETOWN, target, 0]),
+        ("F_SETOWN_EX", SYS_fcntl, [-1, F_SETOWN_EX, 0, 0]),
+        ("FIOSETOWN", SYS_ioctl, [-1, FIOSETOWN, 0, 0]),
+        ("SIOCSPGRP", SYS_ioctl, [-1, SIOCSPGRP, 0, 0]),
+        ("setpgid", SYS_setpgid, [0, target, 0, 0]),
+    ]
+}
+
+/// Returns a command that runs [`probe_signals`] as a test, in a process group of its own.
+fn probe_signals_command(dir: &Path, target: &Child) -> Command {
+    let this_binary = std::env::current_exe().expect("cannot find the test binary");
+    let mut command = sandboxed_command("test", &[&this_binary], dir);
+    command
+        .arg(&this_binary)
+        .args(["--exact", "probe_signals", "--ignored"])
+        .args(["--nocapture", "--test-threads=1"])
+        .env(PROBE_TARGET_ENV_VAR, target.id().to_string())
+        .process_group(0);
+    command
+}
+
+/// Landlock restricts signals only from Linux 6.12, so this must also hold without it.
+#[test]
+#[cfg_attr(target_env = "musl", ignore = "musl needs tkill")]
+fn a_test_can_signal_itself_but_not_its_neighbor() {
+    let dir = temp_dir();
+    let mut neighbor = sandboxed_command("test", &[], dir.path());
+    neighbor.arg("cat").stdin(Stdio::piped()).process_group(0);
+    let mut neighbor = neighbor.spawn().unwrap();
+    let with_landlock = run_for_stdout(&mut probe_signals_command(dir.path(), &neighbor));
+    let without_landlock = run_without_landlock(probe_signals_command(dir.path(), &neighbor));
+    // This closes its input, which ends it.
+    neighbor.wait().unwrap();
+
+    let operations = list_signaling_syscalls(0).map(|(name, ..)| name);
+    for output in [&without_landlock, &with_landlock] {
+        assert_errno(output, EPERM, &operations);
+        assert_errno(output, SUCCESS_ERRNO, &["own process", "own thread"]);
+    }
+    // A terminal can be made to signal the processes that use it.
+    assert_errno(&with_landlock, EACCES, &["terminal"]);
 }

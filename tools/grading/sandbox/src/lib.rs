@@ -12,7 +12,8 @@
 //! - cannot signal other processes or connect to their abstract Unix sockets (Linux 6.12).
 //!
 //! A seccomp filter, available on x86-64 and aarch64, covers the rest. The program cannot open
-//! other sockets or type into the terminal, and a test cannot change a file's mode, owner or times.
+//! other sockets or type into the terminal. A test cannot change a file's mode, owner or times, and
+//! can signal only its own process, on any kernel.
 //!
 //! The program inherits only stdin, stdout and stderr. Resource limits cap its threads, the size
 //! of the files that it writes, and a compiler's memory.
@@ -47,6 +48,10 @@ const SANDBOX_SUBCOMMAND: &str = "confine";
 /// The size limit for each file that a program writes. It is many times more than a build needs.
 pub const MAX_WRITTEN_FILE_BYTES: u64 = 256 << 20;
 
+/// Whether the C library signals its own threads with `tkill`, which can reach any process.
+#[cfg(all(target_os = "linux", not(as_macos)))]
+const NEEDS_TKILL: bool = cfg!(target_env = "musl");
+
 /// The system paths that every sandboxed program may read.
 ///
 /// From `/etc` and `/dev`, this lists only the entries that compilers and the C library need. Some
@@ -78,7 +83,6 @@ const READABLE_SYSTEM_PATHS: &[&str] = &[
     "/dev/full",
     "/dev/null",
     "/dev/random",
-    "/dev/tty",
     "/dev/urandom",
     "/dev/zero",
 ];
@@ -260,10 +264,15 @@ pub fn is_system_path(path: &Path) -> bool {
         .any(|dir| path.starts_with(dir))
 }
 
-/// Returns one warning for each part of the sandbox that this machine cannot enforce.
-pub fn missing_protections() -> Vec<&'static str> {
+/// Returns one warning for each protection that this machine lacks for a program of this `kind`.
+///
+/// The warnings say what a submission could get away with, so only staff may see them.
+pub fn missing_protections(kind: ProcessKind) -> Vec<&'static str> {
     #[cfg(all(target_os = "linux", not(as_macos)))]
-    return linux::missing_protections();
+    return linux::missing_protections(kind);
     #[cfg(any(as_macos, not(target_os = "linux")))]
-    vec!["no sandbox on this system. Student code will run with your full permissions."]
+    {
+        let _ = kind;
+        vec!["no sandbox on this system. Student code will run with your full permissions."]
+    }
 }

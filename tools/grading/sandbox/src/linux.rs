@@ -1,6 +1,9 @@
 //! Applies a [`SandboxPolicy`] on Linux, using resource limits, Landlock, capabilities and seccomp.
 
-use super::{MAX_WRITTEN_FILE_BYTES, ProcessKind, READABLE_SYSTEM_PATHS, SandboxPolicy, TcpAccess};
+use super::{
+    MAX_WRITTEN_FILE_BYTES, NEEDS_TKILL, ProcessKind, READABLE_SYSTEM_PATHS, SandboxPolicy,
+    TcpAccess,
+};
 use anyhow::{Context, Result};
 use landlock::{
     ABI, Access, AccessFs, AccessNet, Ruleset, RulesetAttr, RulesetCreatedAttr, RulesetStatus,
@@ -149,17 +152,18 @@ pub(super) fn can_rename_between_dirs(scratch: &Path) -> bool {
     matches!(probe_on_new_thread(probe), Some(Ok(())))
 }
 
-/// Returns a warning for each of the two sandbox mechanisms, Landlock and seccomp, that this kernel
-/// does not fully enforce.
-pub(super) fn missing_protections() -> Vec<&'static str> {
-    let probe = || apply_seccomp(ProcessKind::Test, TcpAccess::None).is_ok();
+/// Returns a warning for each gap that this kernel's Landlock and seccomp leave for this `kind`.
+pub(super) fn missing_protections(kind: ProcessKind) -> Vec<&'static str> {
+    let probe = || apply_seccomp(kind, TcpAccess::None).is_ok();
     let has_seccomp = probe_on_new_thread(probe) == Some(true);
+    let filters_signals = has_seccomp && kind == ProcessKind::Test && !NEEDS_TKILL;
     let mut warnings = Vec::new();
     match landlock_status() {
         RulesetStatus::FullyEnforced => {}
+        // The seccomp filter stands in for the rest of what later versions of Landlock add.
+        RulesetStatus::PartiallyEnforced if filters_signals => {}
         RulesetStatus::PartiallyEnforced => warnings.push(
-            "the sandbox is incomplete before Linux 6.12. For example, student code can send \
-             signals.",
+            "this kernel is older than Linux 6.12. Student code can signal this user's processes.",
         ),
         RulesetStatus::NotEnforced => warnings.push(
             "this kernel lacks Landlock. Student code will have this user's access to files.",

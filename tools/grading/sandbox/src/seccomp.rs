@@ -4,7 +4,7 @@
 //! Safe Rust reaches the kernel only through libraries, and the submission rules forbid most of
 //! those. This filter is the last line of defense against code that gets around both restrictions.
 
-use super::{ProcessKind, TcpAccess};
+use super::{NEEDS_TKILL, ProcessKind, TcpAccess};
 use SeccompCmpOp::{Eq, MaskedEq, Ne};
 use anyhow::{Context, Result};
 use libc::{
@@ -53,6 +53,19 @@ const LISTEN_SYSCALLS: &[c_long] =
 
 /// The system calls of a debugger. Landlock keeps it from tracing a process outside the sandbox.
 const DEBUGGER_SYSCALLS: &[c_long] = libc_constants![SYS_ptrace SYS_personality];
+
+/// The system calls that send a signal to the process whose ID is their first argument.
+const SIGNAL_SYSCALLS: &[c_long] =
+    libc_constants![SYS_kill SYS_tgkill SYS_rt_sigqueueinfo SYS_rt_tgsigqueueinfo];
+
+/// The system calls that choose the process to which a file sends signals, each with its request.
+/// `libc` does not define the last three, which are `F_SETOWN_EX`, `FIOSETOWN` and `SIOCSPGRP`.
+const SET_OWNER_REQUESTS: &[(c_long, i32)] = &[
+    (libc::SYS_fcntl, libc::F_SETOWN),
+    (libc::SYS_fcntl, 15),
+    (libc::SYS_ioctl, 0x8901),
+    (libc::SYS_ioctl, 0x8902),
+];
 
 // Landlock does not restrict the calls in the next four lists, which change a file's metadata.
 
@@ -174,6 +187,7 @@ pub(super) fn install_filters(kind: ProcessKind, tcp: TcpAccess) -> Result<()> {
             forbidden.add(CHOWN_SYSCALLS);
             forbidden.add(SET_TIME_SYSCALLS);
             forbidden.add(SET_ATTRIBUTE_SYSCALLS);
+            forbid_signals_to_others(&mut forbidden)?;
         }
         ProcessKind::Workspace => restrict_metadata()?,
     }
@@ -207,6 +221,29 @@ fn list_always_forbidden_calls() -> Result<Calls> {
         calls.add_if(libc::SYS_socketpair, &[condition])?;
     }
     Ok(calls)
+}
+
+/// Adds every way to signal another process than this one to the `forbidden` calls. Landlock does
+/// that only from Linux 6.12.
+///
+/// This suits only a test, which is one process and keeps this ID after `exec`. A filter cannot
+/// tell a program's children from other processes.
+fn forbid_signals_to_others(forbidden: &mut Calls) -> Result<()> {
+    let own_id = rustix::process::getpid().as_raw_nonzero().get();
+    for &syscall in SIGNAL_SYSCALLS {
+        forbidden.add_if(syscall, &[(0, Ne, own_id)])?;
+    }
+    for &(syscall, request) in SET_OWNER_REQUESTS {
+        forbidden.add_if(syscall, &[(1, Eq, request)])?;
+    }
+    // A filter cannot see which process a descriptor or a thread belongs to.
+    forbidden.add(&[libc::SYS_pidfd_send_signal]);
+    if !NEEDS_TKILL {
+        forbidden.add(&[libc::SYS_tkill]);
+    }
+    // A member of another process's group can make the kernel signal that whole group.
+    forbidden.add(&[libc::SYS_setpgid]);
+    Ok(())
 }
 
 /// Adds every use of a socket that `tcp` does not allow to the `forbidden` calls.
