@@ -1,4 +1,4 @@
-# make prefers this file to the handout's Makefile, which this runs in the sandbox.
+# Runs make again in the sandbox. Outside it, the workspace's Makefile consists of only this file.
 
 GOALS = $(or $(MAKECMDGOALS),help)
 .PHONY: $(GOALS) in-sandbox
@@ -14,4 +14,4 @@ $(GOALS): in-sandbox
 STORE_TCP = $(if $(filter serve storm backup restore,$(GOALS)),connect)
 in-sandbox: export SANDBOX_TCP = $(or $(STORE_TCP),$(if $(filter play,$(GOALS)),listen))
 in-sandbox:
-	@.sandbox/run make --no-print-directory --file=Makefile $(GOALS)
+	@.sandbox/run make --no-print-directory $(GOALS)
