@@ -161,6 +161,9 @@ impl Configuration {
         for note in options.notes_for_staff() {
             console.print(&format!("{note}\n"))?;
         }
+        for warning in sandbox::missing_protections(sandbox::ProcessKind::Test) {
+            console.print_line(format!("warning: {warning}"))?;
+        }
         Ok(Configuration {
             settings,
             options,

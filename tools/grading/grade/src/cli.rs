@@ -1,7 +1,7 @@
 //! Parses the command line and runs the chosen subcommand.
 
 use crate::console::print_error;
-use crate::job::GradingJob;
+use crate::job::{GradingJob, print_sandbox_warnings};
 use crate::options::Options;
 use crate::report::gradescope::GradescopeOptions;
 use anyhow::{Context, Result, ensure};
@@ -54,6 +54,9 @@ enum GradeCommand {
         #[command(flatten)]
         options: Options,
     },
+    /// Warns about each protection that this machine's sandbox lacks. Autolab's `job` uses this.
+    #[command(hide = true)]
+    CheckSandbox,
     /// Runs a program in the sandbox. The grader uses this internally.
     #[command(hide = true)]
     Confine(SandboxPolicy),
@@ -73,6 +76,10 @@ pub fn main() -> ExitCode {
         } => grade_submission(&archive, gradescope, options, started),
         GradeCommand::Folder { arguments } => exec_class_grader(&arguments),
         GradeCommand::Prepare { options } => prepare_cache(options, started),
+        GradeCommand::CheckSandbox => {
+            print_sandbox_warnings();
+            Ok(())
+        }
         GradeCommand::Confine(policy) => return sandbox::enter_and_exec(&policy),
     };
     match result {

@@ -186,9 +186,7 @@ impl GradingJob {
             }
         }
         if self.is_output_for_staff() {
-            for warning in sandbox::missing_protections(sandbox::ProcessKind::Test) {
-                print_line(&format!("warning: {warning}"));
-            }
+            print_sandbox_warnings();
         }
         let Some(solution) = self.read_and_check_submission(path)? else {
             return Ok(());
@@ -556,6 +554,13 @@ impl GradingJob {
         self.work_dir.remove_if_temporary();
         print_error(message);
         std::process::exit(1);
+    }
+}
+
+/// Warns about each protection that this machine's sandbox lacks. Only staff may see this.
+pub fn print_sandbox_warnings() {
+    for warning in sandbox::missing_protections(sandbox::ProcessKind::Test) {
+        print_line(&format!("warning: {warning}"));
     }
 }
 

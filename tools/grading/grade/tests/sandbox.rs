@@ -372,6 +372,9 @@ fn only_staff_see_what_the_sandbox_lacks() {
         assert!(output.contains("absent.tar"), "{output}");
         assert_eq!(output.contains("lacks Landlock"), is_shown, "{output}");
     }
+    let mut check = Command::new(env!("CARGO_BIN_EXE_grade"));
+    check.arg("check-sandbox");
+    assert!(run_without_landlock(check).contains("lacks Landlock"));
 }
 
 /// Tries each way to signal the process in [`PROBE_TARGET_ENV_VAR`], which leads a process group,
