@@ -1,5 +1,5 @@
-//! What a failure shows in both handouts: a [`ServerTable`], an [`RpcTable`], whether the result was
-//! [wrong](WrongResult), and whether the run was [late](Lateness).
+//! What a failure shows in both handouts: a [`ServerTable`], an [`RpcTable`], whether the result
+//! was [wrong](WrongResult), and whether the run was [late](Lateness).
 //!
 //! A test records what it observes while it runs, and clones the tables when it fails. They infer
 //! nothing. All times are measured from the start of the test.

@@ -17,7 +17,8 @@ pub fn check_appends(value: &str, counts: &[usize]) {
         tables::WrongResult(format!(
             "{error}\n  {}",
             difference.unwrap_or(format!("got {value:?}"))
-        )).raise();
+        ))
+        .raise();
     }
 }
 

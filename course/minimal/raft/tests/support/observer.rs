@@ -21,7 +21,8 @@ static TABLES: Mutex<Tables> = Mutex::new(Tables {
     time: Duration::ZERO,
 });
 
-pub static LATENESS: LatenessMeter = LatenessMeter::new(|| tables::read_cpu_time("/proc/self/stat"));
+pub static LATENESS: LatenessMeter =
+    LatenessMeter::new(|| tables::read_cpu_time("/proc/self/stat"));
 
 thread_local!(static STARTING_SERVER: Cell<Option<usize>> = const { Cell::new(None) });
 
